@@ -30,8 +30,8 @@ enum effect_write_kind {
     EFFECT_WRITE_STORY,
     EFFECT_WRITE_META,   // empty value: forget the key
     EFFECT_WRITE_RETAIN, // drop ended history of a job: older than before_ms or beyond keep_runs
-    // Of a job ("": all), due times and cursors later than after_ms never were; those that others than the
-    // signer wrote of, when they are two minutes later.
+    // Of a job ("": all), due times and cursors later than after_ms never were. Of the next two minutes only
+    // the verdicts go that a false clock wrote.
     EFFECT_WRITE_UNDO,
 };
 

@@ -28,8 +28,8 @@
                                      "<> 64 AND " SAME_SERIES(e, i) " AND " OVERLAPS_LONG(e, i) "))"
 
 // An item of a time that has not come at ?2. Who owns a job claims a little ahead, by a clock that may be a
-// little ahead, and what ran does not run again. That nothing ran nobody knows before it is due.
-#define UNBORN " i.last > ?2 + iif(i.kind = 67, 0, 120000) AND i.cause IS NULL "
+// little ahead, and what ran does not run again. That nothing ran a false clock cannot know before it is due.
+#define UNBORN " i.last > ?2 + iif(i.kind = 67 AND i.at > ?2 + 120000, 0, 120000) AND i.cause IS NULL "
 
 #define JOB_OF_SEGMENT "(SELECT job FROM item WHERE run = s.run LIMIT 1)"
 
