@@ -138,6 +138,23 @@ static void what_is_to_come_goes_when_the_clock_is_set_right_after_the_start(voi
     }
 }
 
+// All from the power cut to tomorrow is one verdict, which is undone. One of a due time in its middle stays.
+static void a_claim_closed_in_a_false_time_hides_no_due_time_before_it(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim_node *node = sim->nodes[0];
+    story_define(node, &pulse);
+    sim_run(sim, MINUTES(1));
+    sim_node_power_cut(node);
+    sim_node_step_clock(node, HOURS(24));
+    sim_node_switch_on(node);
+    story_until(sim, "2026-09-22 12:02:10");
+    put_verdict(node, node, story_time("2026-09-22 12:02:00"));
+    sim_node_step_clock(node, -(int64_t)HOURS(24));
+    each_due_time_has_an_outcome(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -145,6 +162,7 @@ int main(void)
         cmocka_unit_test(who_does_not_know_the_time_yet_hands_no_job_over),
         cmocka_unit_test(what_is_to_come_goes_when_the_clock_is_set_right_after_the_start),
         cmocka_unit_test(who_comes_with_a_clock_behind_skips_nothing_of_before),
+        cmocka_unit_test(a_claim_closed_in_a_false_time_hides_no_due_time_before_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -251,6 +251,31 @@ static void what_others_do_for_themselves_is_no_concern(void **state)
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
 
+// The holder's clock is ahead. What it said of the due times before reaches into the future: nobody learns
+// it.
+static void what_is_seen_to_long_after_speaks_for_nothing_else(void **state)
+{
+    (void)state;
+    const struct event_row stray = claim_by(&other, 50);
+    struct event_row again = claim_by(&holder, 50), caught_up = claim_by(&holder, 20);
+    const struct event_row closed = {.kind = EVENT_ROW_VERDICT,
+                                     .signer = holder,
+                                     .is.verdict = {.occurrence = stray.is.claim.occurrence,
+                                                    .last_due_ms = minute(50),
+                                                    .count = 1,
+                                                    .status = LEDGER_MISSED,
+                                                    .at_ms = minute(180)}};
+    again.is.claim.at_ms = minute(180);
+    learn_row(&room->intake, &stray);
+    learn_row(&room->intake, &again);
+    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    learn_row(&room->intake, &closed);
+    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    caught_up.is.claim.at_ms = minute(60); // a first claim is made in its turn, however late
+    learn_row(&room->intake, &caught_up);
+    assert_int_equal(job->slots[0].decided_ms, minute(20));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -266,6 +291,7 @@ int main(void)
         TEST(the_owner_hears_of_a_failure_and_tries_again),
         TEST(a_cursor_speaks_for_what_it_does_not_name),
         TEST(what_others_do_for_themselves_is_no_concern),
+        TEST(what_is_seen_to_long_after_speaks_for_nothing_else),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

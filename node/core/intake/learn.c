@@ -176,6 +176,13 @@ static bool speaks_for_all(const struct intake *intake, const struct job *job, c
                : is_holder || is_self(intake, signer);
 }
 
+// It may be of a false time, and outlive the verdict on all around it, which reaches into that time and is
+// undone. No clock is asked: while the disk is read, this one may still be the false one.
+static bool is_long_after(const struct event_row *row)
+{
+    return row_written_ms(row) - CLOCK_BACK_MS > row_last_due_ms(row);
+}
+
 // Others count only for what they name, where it follows. The owner of a job decides by itself.
 static void raise_cursor(const struct intake *intake, struct job *job, const struct ledger_occurrence *of,
                          int64_t decided_ms, bool is_for_all)
@@ -198,9 +205,11 @@ static void claim(struct intake *intake, struct job *job, const struct event_row
         return;
     if (intake->self->is_ready && job->tenure.role == TENURE_OWNER)
         owner_look_later(intake->jobs, job);
+    const struct known_key key = known_key_of(&claim.occurrence, claim.occurrence.due_ms);
+    bool is_out_of_turn = is_long_after(row) && known_find(&job->known, &key);
     // By what was known before: a claim makes nobody the holder of a job. Who holds it now may have claimed
     // it when it did not.
-    bool is_for_all = speaks_for_all(intake, job, &row->signer, row_last_due_ms(row)) &&
+    bool is_for_all = !is_out_of_turn && speaks_for_all(intake, job, &row->signer, row_last_due_ms(row)) &&
                       (is_own || ledger_epoch_compare(&claim.epoch, &job->tenure.promised) == 0);
     takeover_heard(intake->takeovers, job, &claim.epoch);
     claim.count = claimed_count(intake, job, &claim, &row->signer);
@@ -244,7 +253,7 @@ static void verdict(struct intake *intake, struct job *job, const struct event_r
     known_verdict(&job->known, verdict);
     jobs_note_last(&job->last, verdict->status, verdict->last_due_ms ? verdict->last_due_ms : verdict->at_ms);
     raise_cursor(intake, job, &verdict->occurrence, verdict->last_due_ms,
-                 speaks_for_all(intake, job, &row->signer, verdict->last_due_ms));
+                 !is_long_after(row) && speaks_for_all(intake, job, &row->signer, verdict->last_due_ms));
 }
 
 // Speaks for due times it does not name, so it counts from this node's own disk and from who holds the job.
