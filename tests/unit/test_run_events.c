@@ -1,4 +1,5 @@
 // test_run_events.c - what the runner tells of runs, and what becomes of them.
+#include "node/core/ledger/retry.h"
 #include "node/core/schedule/run_events.h"
 #include "tests/unit/support_room.h"
 
@@ -126,6 +127,24 @@ static void whoever_took_the_job_hears_that_its_run_never_began(void **state)
     assert_int_equal(job->live, 0);
 }
 
+static void a_run_that_never_began_took_no_machine_down(void **state)
+{
+    whoever_took_the_job_hears_that_its_run_never_began(state);
+    const struct node_id other = {{7}};
+    struct node_id ended[2];
+    struct known there = {0};
+    struct ledger_result died = *result();
+    died.run.b[0] ^= 1;
+    died.attempt = 2;
+    died.started_ms = died.ended_ms;
+    known_result(&there, result(), &room->self.id);
+    known_result(&there, &died, &other);
+    assert_false(retry_has_ended_machines(&there, 0, ended));
+    known_result(&job->known, &died, &other); // nor does it seem so here, should the job come back
+    assert_false(retry_has_ended_machines(&job->known, 0, ended));
+    known_deinit(&there);
+}
+
 static void a_failed_run_is_followed_by_its_retry(void **state)
 {
     (void)state;
@@ -215,6 +234,7 @@ int main(void)
         SUPPORT_ROOM_TEST(a_runner_that_waits_is_told_to_go_on_and_asked_again),
         SUPPORT_ROOM_TEST(a_start_that_nobody_answered_is_not_repeated_of_a_paused_job),
         SUPPORT_ROOM_TEST(whoever_took_the_job_hears_that_its_run_never_began),
+        SUPPORT_ROOM_TEST(a_run_that_never_began_took_no_machine_down),
         SUPPORT_ROOM_TEST(a_failed_run_is_followed_by_its_retry),
         SUPPORT_ROOM_TEST(output_that_nobody_reads_holds_up_no_command),
         SUPPORT_ROOM_TEST(a_run_that_outlived_its_process_is_adopted),

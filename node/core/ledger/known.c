@@ -163,6 +163,7 @@ void known_result(struct known *known, const struct ledger_result *result, const
             there = attempt_add(due, &attempt);
         if (result->status > there->status)
             there->status = result->status;
+        there->has_started |= result->started_ms != 0;
         there->ended_ms = MAX_OF(there->ended_ms, ledger_result_ended_ms(result, i));
         raise_status(due, result->status, ledger_result_ended_ms(result, i));
     }

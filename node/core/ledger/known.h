@@ -27,6 +27,7 @@ struct known_attempt {
     enum ledger_status status;   // open until a result is known
     struct ledger_epoch running; // the take in whose answers its executor reported it running; zero: none
     uint32_t take;               // the last one of this node that began before this was known
+    bool has_started;            // as its result says
 };
 
 struct known_key { // which due time of the job

@@ -40,7 +40,8 @@ static bool add_ended(const struct known_due *due, const struct known_attempt *l
     for (size_t i = 0; i < due->attempt_count && *count < 2; i++) {
         const struct known_attempt *attempt = &due->attempts[i];
         bool is_silent = attempt->status == LEDGER_OPEN && (attempt == lost || attempt->number < last);
-        bool is_lost = attempt->status == LEDGER_LOST || (is_silent && is_last_claim(due, attempt));
+        bool is_lost = (attempt->status == LEDGER_LOST && attempt->has_started) ||
+                       (is_silent && is_last_claim(due, attempt));
         if (is_lost && (!*count || !node_id_equal(&nodes[0], &attempt->executor)))
             nodes[(*count)++] = attempt->executor;
     }

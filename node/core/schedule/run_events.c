@@ -329,7 +329,7 @@ static void start_again(struct schedule *schedule, struct run *run, const struct
 }
 
 // Whoever took the job meanwhile was told that it runs here, and waits for its end.
-static void tell_given_up(struct schedule *schedule, const struct run *run, const struct job *job)
+static void tell_given_up(struct schedule *schedule, const struct run *run, struct job *job)
 {
     const struct ledger_result result = {.occurrence = jobs_occurrence(job, &run->key),
                                          .run = run->id,
@@ -341,6 +341,7 @@ static void tell_given_up(struct schedule *schedule, const struct run *run, cons
                                          .count = 1,
                                          .generation = run->start.generation,
                                          .definition = run->start.definition};
+    ledger_writer_note_result(schedule->ledger, job, &result);
     ledger_writer_write_result(schedule->ledger, &result);
 }
 
