@@ -33,6 +33,33 @@ static struct run_id run_shell(struct support_runner *runner, const char *name, 
     return support_runner_run(runner, &start);
 }
 
+// STARTED is said after a moment even of a command that is no process yet. This one is, deaf to SIGTERM if it
+// shall be, and goes on until it is ended. Returns its pid.
+static pid_t run_until_ready(struct support_runner *runner, const char *name, bool is_deaf,
+                             struct run_id *ret_run)
+{
+    char text[100];
+    snprintf(text, sizeof text, "%secho $$; exec sleep 1000 >&-", is_deaf ? "trap '' TERM; " : "");
+    *ret_run = run_shell(runner, name, text);
+    struct buffer output = support_runner_output(runner);
+    pid_t pid = (pid_t)atol((const char *)output.data);
+    buffer_deinit(&output);
+    assert_true(pid > 1 && (!runner->got.frame.pid || runner->got.frame.pid == pid));
+    return pid;
+}
+
+static const struct frame *run_to_end(struct support_runner *runner, const struct definition *definition)
+{
+    struct hash id = support_runner_define(runner, &runner->alice, definition);
+    struct frame_start start = support_runner_due_start(runner, &id);
+    const struct frame *frame = support_runner_try(runner, &start);
+    if (frame->kind == FRAME_STARTED)
+        frame = support_runner_wait(runner, BIT(FRAME_ENDED));
+    assert_int_equal(frame->kind, FRAME_ENDED);
+    support_runner_acknowledge(runner, &frame->run); // or it is told again
+    return frame;
+}
+
 static void write_file(const char *path, const char *text)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -55,7 +82,6 @@ static void a_due_job_runs_and_its_output_and_end_come_back(void **state)
 {
     struct support_runner *runner = *state;
     struct run_id run = run_shell(runner, "hello", "echo hello; echo oops >&2; exit 3");
-    assert_true(runner->got.frame.pid > 0);
     struct buffer output = support_runner_output(runner);
     assert_string_equal((const char *)output.data, "hello\n");
     const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
@@ -111,44 +137,38 @@ static void a_command_that_cannot_be_executed_ends_failed_with_the_reason(void *
     struct definition definition = support_runner_definition(runner, "missing", NULL);
     definition.argv = missing;
     definition.argument_count = 1;
-    struct hash id = support_runner_define(runner, &runner->alice, &definition);
-    struct frame_start start = support_runner_due_start(runner, &id);
-    const struct frame *ended = support_runner_try(runner, &start);
-    assert_int_equal(ended->kind, FRAME_ENDED);
+    const struct frame *ended = run_to_end(runner, &definition);
     assert_int_equal(ended->status, LEDGER_FAILED);
     assert_string_equal(ended->reason, "exec: not found: /no/such/command");
     if (geteuid() != 0)
         return;
     definition = support_runner_definition(runner, "nobody-knows", "true");
     strcpy(definition.user, "no-such-user");
-    id = support_runner_define(runner, &runner->alice, &definition);
-    start = support_runner_due_start(runner, &id);
-    ended = support_runner_try(runner, &start);
-    assert_int_equal(ended->kind, FRAME_ENDED);
+    ended = run_to_end(runner, &definition);
     assert_string_equal(ended->reason, "user: unknown: no-such-user");
 }
 
 static void the_time_limit_asks_then_kills(void **state)
 {
     struct support_runner *runner = *state;
-    struct definition definition =
-        support_runner_definition(runner, "stubborn", "trap '' TERM; while :; do sleep 0.05; done");
-    definition.time_limit_ms = 300;
-    definition.grace_ms = 300;
-    struct hash id = support_runner_define(runner, &runner->alice, &definition);
-    struct frame_start start = support_runner_due_start(runner, &id);
-    support_runner_run(runner, &start);
-    const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
-    assert_int_equal(ended->status, LEDGER_TIMEOUT);
+    const struct frame *ended = NULL;
+    struct definition definition;
+    // On a slow machine the limit may come before the trap is set.
+    for (unsigned limit_ms = 300; limit_ms < 5000 && (!ended || ended->signal != SIGKILL); limit_ms *= 2) {
+        char name[32];
+        snprintf(name, sizeof name, "stubborn%u", limit_ms);
+        definition = support_runner_definition(runner, name, "trap '' TERM; exec sleep 1000");
+        definition.time_limit_ms = limit_ms;
+        definition.grace_ms = 300;
+        ended = run_to_end(runner, &definition);
+        assert_int_equal(ended->status, LEDGER_TIMEOUT);
+    }
     assert_int_equal(ended->signal, SIGKILL);
-    assert_true(ended->ended_ms - ended->started_ms >= 550);
+    assert_true(ended->ended_ms - ended->started_ms >= (int64_t)definition.time_limit_ms + 250);
 
     definition = support_runner_definition(runner, "obedient", "exec sleep 1000");
     definition.time_limit_ms = 300;
-    id = support_runner_define(runner, &runner->alice, &definition);
-    start = support_runner_due_start(runner, &id);
-    support_runner_run(runner, &start);
-    ended = support_runner_wait(runner, BIT(FRAME_ENDED));
+    ended = run_to_end(runner, &definition);
     assert_int_equal(ended->status, LEDGER_TIMEOUT);
     assert_int_equal(ended->signal, SIGTERM);
 }
@@ -222,7 +242,8 @@ static void a_hangup_ends_nothing(void **state)
 static void a_run_is_stopped_continued_and_cancelled(void **state)
 {
     struct support_runner *runner = *state;
-    struct run_id run = run_shell(runner, "long", "exec sleep 1000");
+    struct run_id run;
+    run_until_ready(runner, "long", false, &run);
     struct frame frame = {.kind = FRAME_SIGNAL, .run = run, .action = FRAME_STOP};
     support_runner_send(runner, &frame);
     frame.action = FRAME_TERM; // a stopped command is continued to be able to obey
@@ -230,7 +251,7 @@ static void a_run_is_stopped_continued_and_cancelled(void **state)
     const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
     assert_int_equal(ended->status, LEDGER_CANCELLED);
     assert_int_equal(ended->signal, SIGTERM);
-    run = run_shell(runner, "killed", "trap '' TERM; while :; do sleep 0.05; done");
+    run_until_ready(runner, "killed", true, &run);
     frame = (struct frame){.kind = FRAME_SIGNAL, .run = run, .action = FRAME_KILL};
     support_runner_send(runner, &frame);
     ended = support_runner_wait(runner, BIT(FRAME_ENDED));
@@ -403,13 +424,14 @@ static void a_runner_that_was_killed_settles_what_was_open(void **state)
 static void a_malformed_frame_costs_the_network_process_and_no_job(void **state)
 {
     struct support_runner *runner = *state;
-    struct run_id run = run_shell(runner, "long", "exec sleep 1000");
+    struct run_id run;
+    pid_t pid = run_until_ready(runner, "long", false, &run);
     assert_int_equal(send(runner->link.fd, "\x0a short", 7, 0), 7);
     support_runner_disconnect(runner);
     support_runner_connect(runner);
     const struct frame *frame = support_runner_wait(runner, BIT(FRAME_RUNNING));
     assert_true(run_id_equal(&frame->run, &run));
-    assert_int_equal(kill(frame->pid, 0), 0);
+    assert_int_equal(kill(pid, 0), 0);
     // Frames that only the runner may send, and descriptors from below, are no better.
     int fds[2] = {STDIN_FILENO, STDOUT_FILENO};
     struct frame wrong = {.kind = FRAME_STARTED, .start = {.cause = FRAME_SCHEDULED, .attempt = 1}};
@@ -511,8 +533,8 @@ static void zones_are_read_for_the_network_process(void **state)
 static void a_signal_ends_the_commands_and_the_agent(void **state)
 {
     struct support_runner *runner = *state;
-    struct run_id run = run_shell(runner, "long", "exec sleep 1000");
-    pid_t pid = runner->got.frame.pid;
+    struct run_id run;
+    pid_t pid = run_until_ready(runner, "long", false, &run);
     kill(runner->pid, SIGTERM);
     const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
     assert_int_equal(ended->status, LEDGER_LOST);
@@ -531,8 +553,8 @@ static void a_signal_ends_the_commands_and_the_agent(void **state)
 static void a_second_signal_ends_it_at_once(void **state)
 {
     struct support_runner *runner = *state;
-    run_shell(runner, "stubborn", "trap '' TERM; while :; do sleep 0.05; done");
-    pid_t pid = runner->got.frame.pid;
+    struct run_id run;
+    pid_t pid = run_until_ready(runner, "stubborn", true, &run);
     uint64_t before_ms = clock_now_ms();
     kill(runner->pid, SIGINT);
     while (support_runner_wait(runner, BIT(FRAME_HEARTBEAT))->ok)
