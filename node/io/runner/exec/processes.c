@@ -243,9 +243,9 @@ void processes_started(struct processes *processes, struct processes_run *run,
     run->starting = NULL;
     run->pid = run->frame.pid = done->pid;
     add_pid(processes, run);
-    if (run->state == PROCESSES_STOPPING)
-        kill_group(run, SIGTERM);
-    else if (run->state == PROCESSES_KILLED)
+    if (run->state != PROCESSES_RUNNING) // it may have had no process to hear it
+        kill_group(run, run->state == PROCESSES_KILLED ? SIGKILL : SIGTERM);
+    if (run->state == PROCESSES_KILLED)
         memcpy(run->frame.reason, done->reason.text, sizeof run->frame.reason);
 }
 
