@@ -3,12 +3,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+// glibc's calloc passes by the cache of small blocks (before 2.41) and takes a lock for each. Volatile, or
+// the compiler makes one of this again.
 void *base_alloc(size_t count, size_t size)
 {
-    void *memory = calloc(count ? count : 1, size ? size : 1);
+    const size_t cached_size = 1024;
+    bool is_small = count <= cached_size && size <= cached_size && count * size <= cached_size;
+    void *volatile memory =
+        is_small ? malloc(MAX_OF(count * size, 1)) : calloc(MAX_OF(count, 1), MAX_OF(size, 1));
     if (!memory)
         abort();
-    return memory;
+    return is_small ? memset(memory, 0, count * size) : memory;
 }
 
 void *base_resize(void *memory, size_t count, size_t size)
@@ -24,7 +29,7 @@ void *base_resize(void *memory, size_t count, size_t size)
 
 void *base_copy(const void *data, size_t size)
 {
-    void *copy = base_alloc(1, size);
+    void *copy = base_resize(NULL, 1, size);
     if (size)
         memcpy(copy, data, size);
     return copy;
@@ -38,7 +43,7 @@ char *base_copy_text(const char *text)
 // There are many arrays of one large item, one for each job.
 static size_t first_capacity(size_t size)
 {
-    const size_t first_bytes = 128, count_max = 8;
+    const size_t first_bytes = 128, count_max = size == 1 ? first_bytes : 8;
     return size >= first_bytes ? 1 : MIN_OF(first_bytes / MAX_OF(size, 1), count_max);
 }
 
