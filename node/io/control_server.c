@@ -17,22 +17,22 @@ struct control_client {
     uv_pipe_t pipe;
     uv_idle_t idle;      // hands on what was read while a request was being answered
     struct buffer input; // at most a frame and a read
-    bool is_asking;      // a request is with the core
-    bool is_known;       // the core has heard of this client
-    size_t untold_size;  // said since it was last told that all was taken
+    uv_write_t write;
+    struct buffer writing; // frames that are with libuv
+    struct buffer output;  // those said meanwhile: thousands of rows take few writes
+    bool is_asking;        // a request is with the core
+    bool is_known;         // the core has heard of this client
+    size_t untold_size;    // said since it was last told that all was taken
     uint8_t memory[READ_SIZE];
     struct lifetime lifetime; // the pipe and the idle handle
-};
-
-struct reply_write {
-    uv_write_t request;
-    struct buffer frame; // owned
 };
 
 static void client_free(struct lifetime *lifetime)
 {
     struct control_client *client = CONTAINER_OF(lifetime, struct control_client, lifetime);
     buffer_deinit(&client->input);
+    buffer_deinit(&client->writing);
+    buffer_deinit(&client->output);
     free(client);
 }
 
@@ -227,23 +227,35 @@ void control_server_start(struct control_server *server)
 static void tell_drained(struct control_client *client)
 {
     struct event event = {.kind = EVENT_CONTROL_DRAINED, .is.control.client = client->id};
-    if (client->lifetime.closing || !client->is_asking || client->untold_size < CONTROL_SERVER_PIECE_SIZE ||
-        uv_stream_get_write_queue_size((uv_stream_t *)&client->pipe))
+    if (!client->is_asking || client->untold_size < CONTROL_SERVER_PIECE_SIZE)
         return;
     client->untold_size = 0;
     feed_event(client->server->feed, &event);
 }
 
+static void write_output(struct control_client *client);
+
 static void written(uv_write_t *request, int status)
 {
-    struct reply_write *write = CONTAINER_OF(request, struct reply_write, request);
     struct control_client *client = request->handle->data;
-    buffer_deinit(&write->frame);
-    free(write);
-    if (status < 0 && status != UV_ECANCELED)
+    buffer_deinit(&client->writing);
+    if (client->lifetime.closing)
+        return;
+    if (status < 0)
         lose(client);
-    else if (status == 0)
+    else if (client->output.size)
+        write_output(client);
+    else
         tell_drained(client);
+}
+
+static void write_output(struct control_client *client)
+{
+    client->writing = client->output;
+    client->output = (struct buffer){0};
+    uv_buf_t part = uv_buf_init((char *)client->writing.data, (unsigned)client->writing.size);
+    if (uv_write(&client->write, (uv_stream_t *)&client->pipe, &part, 1, written))
+        uv_idle_start(&client->idle, lose_later);
 }
 
 static struct control_client *find(const struct control_server *server, uint64_t id)
@@ -254,23 +266,19 @@ static struct control_client *find(const struct control_server *server, uint64_t
     return client;
 }
 
-static void send_frame(struct control_client *client, struct buffer *frame)
+static void send_frame(struct control_client *client, struct bytes message)
 {
-    uv_stream_t *stream = (uv_stream_t *)&client->pipe;
-    if (uv_stream_get_write_queue_size(stream) + frame->size > client->server->queue_size_max) {
-        buffer_deinit(frame);
+    size_t size = FRAME_HEADER_SIZE + message.size;
+    size_t unread_size = uv_stream_get_write_queue_size((uv_stream_t *)&client->pipe) + client->output.size;
+    if (unread_size + size > client->server->queue_size_max) {
         uv_idle_start(&client->idle, lose_later);
         return;
     }
-    client->untold_size += frame->size;
-    struct reply_write *write = base_alloc(1, sizeof *write);
-    write->frame = *frame;
-    uv_buf_t part = uv_buf_init((char *)frame->data, (unsigned)frame->size);
-    if (uv_write(&write->request, stream, &part, 1, written)) {
-        buffer_deinit(&write->frame);
-        free(write);
-        uv_idle_start(&client->idle, lose_later);
-    }
+    client->untold_size += size;
+    buffer_add_u32(&client->output, (uint32_t)message.size);
+    buffer_add(&client->output, message.data, message.size);
+    if (!client->writing.size)
+        write_output(client);
 }
 
 void control_server_reply(struct control_server *server, uint64_t id, struct bytes message, bool last)
@@ -284,10 +292,7 @@ void control_server_reply(struct control_server *server, uint64_t id, struct byt
         uv_idle_start(&client->idle, lose_later);
         return;
     }
-    struct buffer frame = {0};
-    buffer_add_u32(&frame, (uint32_t)message.size);
-    buffer_add(&frame, message.data, message.size);
-    send_frame(client, &frame);
+    send_frame(client, message);
     if (!last || uv_is_active((uv_handle_t *)&client->idle))
         return;
     client->is_asking = false;
@@ -297,7 +302,7 @@ void control_server_reply(struct control_server *server, uint64_t id, struct byt
 bool control_server_is_quiet(const struct control_server *server)
 {
     for (const struct control_client *client = server->clients; client; client = client->next)
-        if (uv_stream_get_write_queue_size((const uv_stream_t *)&client->pipe))
+        if (client->writing.size)
             return false;
     return true;
 }
