@@ -22,8 +22,8 @@ def field(number, value):
     return varint(number << 3 | 2) + varint(len(value)) + value
 
 
-def fields(message):
-    """{number: last value} of the fields that are numbers or bytes."""
+def fields(message, last=1 << 29):
+    """{number: last value} of the fields that are numbers or bytes, up to that number."""
     found, at = {}, 0
 
     def number():
@@ -39,6 +39,8 @@ def fields(message):
 
     while at < len(message):
         tag = number()
+        if tag >> 3 > last:
+            break
         if tag & 7 == 0:
             found[tag >> 3] = number()
         else:
@@ -56,17 +58,16 @@ class Client:
         except OSError:
             self.socket.close()
             raise
+        self.input = self.socket.makefile("rb")
 
     def close(self):
+        self.input.close()
         self.socket.close()
 
     def _read(self, size):
-        data = b""
-        while len(data) < size:
-            more = self.socket.recv(size - len(data))
-            if not more:
-                raise EOFError("the agent hung up")
-            data += more
+        data = self.input.read(size)
+        if len(data) < size:
+            raise EOFError("the agent hung up")
         return data
 
     def replies(self, request):
@@ -95,8 +96,9 @@ def count(node, what):
         return 0
     try:
         if what == "jobs":
-            return sum(fields(reply[10]).get(13, 0) for reply in client.replies(field(1, STATUS)) if 10 in reply)
-        return sum(not fields(reply[11]).get(3) for reply in client.replies(field(1, MEMBERS)) if 11 in reply)
+            here = field(1, STATUS) + field(15, 1)  # no other node is asked
+            return sum(fields(reply[10]).get(13, 0) for reply in client.replies(here) if 10 in reply)
+        return sum(not fields(reply[11], 3).get(3) for reply in client.replies(field(1, MEMBERS)) if 11 in reply)
     except EOFError:
         return 0
     finally:

@@ -113,7 +113,8 @@ static int take_addresses(struct inviting *inviting)
 {
     struct control_reply reply;
     bool all_local = true;
-    int status = client_ask(&inviting->session.client, &(struct control_request){.kind = CONTROL_STATUS},
+    int status = client_ask(&inviting->session.client,
+                            &(struct control_request){.kind = CONTROL_STATUS, .local = true},
                             CONTROL_REPLY_STATUS, &reply);
     if (status != COMMAND_DONE)
         return status;

@@ -138,7 +138,7 @@ size_t ask_latest(struct intake *intake, struct answer *answer)
 {
     struct message_ask ask = {.number = answer->query, .kind = MESSAGE_ASK_LATEST, .failed = answer->failed};
     memcpy(ask.job, answer->job, sizeof ask.job);
-    return ask_all(intake, answer, &ask);
+    return answer->local ? 0 : ask_all(intake, answer, &ask);
 }
 
 // --- answering others ---
