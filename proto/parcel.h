@@ -1,7 +1,7 @@
 // parcel.h - signed records one behind the other: {length u32 | envelope}*.
 //
-// This is how a joining machine keeps what it is handed, and how DIR/net/import leaves records for the
-// network process. Nothing in a parcel is verified; lengths are checked against LIMIT_RECORD_SIZE_MAX.
+// This is how a joining machine keeps what it is handed. Nothing in a parcel is verified; lengths are checked
+// against LIMIT_RECORD_SIZE_MAX.
 #ifndef PROTO_PARCEL_H
 #define PROTO_PARCEL_H
 

@@ -16,7 +16,6 @@
 #include "node/io/control_server.h"
 #include "node/io/daemon_options.h"
 #include "node/io/gap.h"
-#include "node/io/import.h"
 #include "node/io/interfaces.h"
 #include "node/io/memory.h"
 #include "node/io/notice.h"
@@ -40,7 +39,7 @@ enum {
     CLOCK_BEATS = 16, // so often the kernel is asked how right its clock is
 };
 
-static const char store_name[] = "katydid.db"; // we start in DIR/net
+static const char store_name[] = STORE_FILE; // we start in DIR/net
 
 struct daemon {
     uv_loop_t loop;
@@ -237,6 +236,7 @@ static void before_sleep(uv_prepare_t *prepare)
     int64_t wall_ms;
     core_deadline(daemon->core, &now_ms, &wall_ms);
     timer_set(&daemon->timer, now_ms, wall_ms);
+    store_flush(daemon->store);
     balance_output(daemon);
     uint64_t until_core_ms = now_ms > wake_ms ? now_ms - wake_ms : 0;
     gap_sleep(&daemon->gap,
@@ -351,14 +351,14 @@ static void boot(struct daemon *daemon, const struct agent_keys *keys, uint64_t 
     boot->built_ms = KATYDID_BUILT_S * INT64_C(1000);
     boot->seeds = seeds;
     boot->seed_count = options->seed_count +
-                       import_seeds(CHILD_NET_FD, seeds + options->seed_count, LIMIT_ADDRESS_COUNT_MAX);
+                       ports_load_seeds(CHILD_NET_FD, seeds + options->seed_count, LIMIT_ADDRESS_COUNT_MAX);
     feed_event(&daemon->feed, &event);
     sodium_memzero(&signer, sizeof signer);
     sodium_memzero(&event, sizeof event);
 }
 
 // 0, or the exit status: another start may find room, nothing else mends itself.
-static int open_store(struct daemon *daemon, const struct agent_keys *keys, uint64_t *ret_generation)
+static int open_store(struct daemon *daemon, uint64_t *ret_generation)
 {
     const struct store_options options = {0};
     uint32_t chance;
@@ -370,10 +370,7 @@ static int open_store(struct daemon *daemon, const struct agent_keys *keys, uint
         explain_store(outcome);
         return outcome == STORE_FULL ? DAEMON_FAILED : DAEMON_REFUSED;
     }
-    outcome = import_take(CHILD_NET_FD, &keys->fleet, daemon->store);
-    if (outcome)
-        notice_say(EFFECT_ERROR, "%s", import_outcome_text(outcome));
-    return outcome ? DAEMON_REFUSED : 0;
+    return 0;
 }
 
 static bool load_keys(struct agent_keys *ret_keys)
@@ -418,7 +415,7 @@ static int start_and_run(struct daemon *daemon, const struct agent_keys *keys,
                          const struct daemon_options *options)
 {
     uint64_t generation;
-    int status = open_store(daemon, keys, &generation);
+    int status = open_store(daemon, &generation);
     if (status) {
         store_close(daemon->store);
         return status;

@@ -1,6 +1,7 @@
 #include "node/io/ports.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -51,4 +52,20 @@ void ports_save(int directory, const struct listen_wish *wish, const struct list
     if (!is_written)
         notice_say(EFFECT_WARNING, "DIR/net/ports cannot be written: the next process may have another port");
     buffer_deinit(&text);
+}
+
+size_t ports_load_seeds(int directory, struct address *ret_seeds, size_t room)
+{
+    char line[ADDRESS_TEXT_ROOM + 2];
+    size_t count = 0;
+    int file = openat(directory, "seeds", O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    FILE *lines = file < 0 ? NULL : fdopen(file, "r");
+    if (!lines)
+        return 0;
+    while (count < room && fgets(line, sizeof line, lines)) {
+        line[strcspn(line, "\r\n")] = '\0';
+        count += address_parse(line, LISTEN_PORT_DEFAULT, &ret_seeds[count]);
+    }
+    fclose(lines);
+    return count;
 }

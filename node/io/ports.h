@@ -11,4 +11,7 @@ void ports_load(int directory, struct listen_wish *wish);
 // Only where the wish leaves a port to the kernel.
 void ports_save(int directory, const struct listen_wish *wish, const struct listen_result *result);
 
+// Where its inviter was reached: DIR/net/seeds, a numeric address a line. At most `room`; returns how many.
+size_t ports_load_seeds(int directory, struct address *ret_seeds, size_t room);
+
 #endif

@@ -1,14 +1,22 @@
 #include "tests/unit/support_import.h"
 
+#include "node/io/store/store.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-void support_import_add(struct support_import *import, struct bytes envelope)
+static void add(struct support_import *import, const struct public_key *signer, struct bytes record)
 {
-    buffer_add_u32(&import->file, (uint32_t)envelope.size);
-    buffer_add(&import->file, envelope.data, envelope.size);
-    import->record_count += envelope.data[0] <= ENVELOPE_ORDER;
+    struct envelope envelope;
+    arena_allow(&import->records.arena, record.size);
+    if (envelope_parse(bytes_of(arena_text(&import->records.arena, record), record.size), &envelope))
+        abort();
+    const struct record_id id = envelope_id(&envelope, &import->trust.fleet, signer);
+    if (envelope.kind == ENVELOPE_ALIVE)
+        birth_add_member(&import->records, envelope.whole);
+    else
+        birth_add_record(&import->records, &id.hash, envelope.whole);
 }
 
 static struct record_id sign(struct support_import *import, const struct envelope_signer *signer,
@@ -16,7 +24,7 @@ static struct record_id sign(struct support_import *import, const struct envelop
 {
     struct buffer envelope = {0};
     struct record_id id = envelope_sign(signer, kind, buffer_view(body), &envelope);
-    support_import_add(import, buffer_view(&envelope));
+    add(import, &signer->key, buffer_view(&envelope));
     buffer_deinit(&envelope);
     buffer_deinit(body);
     return id;
@@ -42,9 +50,9 @@ void support_import_init(struct support_import *import)
     struct scope scope = support_scope_all();
     *import = (struct support_import){0};
     support_trust_init(&import->trust);
-    support_import_add(import, buffer_view(&import->trust.genesis));
+    add(import, import->trust.log.genesis.root_keys, buffer_view(&import->trust.genesis));
     support_trust_entry(&import->trust, support_operator(SUPPORT_ALICE, &scope), &entry);
-    support_import_add(import, buffer_view(&entry));
+    add(import, import->trust.log.genesis.root_keys, buffer_view(&entry));
     buffer_deinit(&entry);
     memset(import->keys.signing_seed, 5, sizeof import->keys.signing_seed);
     memset(import->keys.datagram_secret, 6, sizeof import->keys.datagram_secret);
@@ -57,7 +65,7 @@ void support_import_init(struct support_import *import)
 void support_import_deinit(struct support_import *import)
 {
     support_trust_deinit(&import->trust);
-    buffer_deinit(&import->file);
+    birth_records_deinit(&import->records);
 }
 
 void support_import_add_alive(struct support_import *import, const char *address)
@@ -83,15 +91,17 @@ void support_import_add_definition(struct support_import *import, const char *na
     struct buffer envelope = {0};
     struct definition definition = support_definition(name);
     support_sign_definition(&import->alice, &definition, &envelope);
-    support_import_add(import, buffer_view(&envelope));
+    add(import, &import->alice.key, buffer_view(&envelope));
     buffer_deinit(&envelope);
 }
 
 void support_import_save(const struct support_import *import, const char *directory)
 {
     char path[512];
-    snprintf(path, sizeof path, "%s/import", directory);
-    FILE *file = fopen(path, "wb");
-    if (!file || fwrite(import->file.data, 1, import->file.size, file) != import->file.size || fclose(file))
+    struct store *store;
+    snprintf(path, sizeof path, "%s/" STORE_FILE, directory);
+    if (store_open(path, &(struct store_options){0}, &store) ||
+        store_write_now(store, import->records.writes, import->records.count))
         abort();
+    store_close(store);
 }

@@ -1,8 +1,8 @@
-// support_import.h - the records of a fleet of one node, as `init` would leave them in DIR/net/import.
+// support_import.h - the records of a fleet of one node, as `init` would leave them in its store.
 #ifndef TESTS_UNIT_SUPPORT_IMPORT_H
 #define TESTS_UNIT_SUPPORT_IMPORT_H
 
-#include "node/io/runner/disk/agent_keys.h"
+#include "node/cli/agent/birth.h"
 #include "tests/unit/support_trust.h"
 
 struct support_import {
@@ -10,15 +10,13 @@ struct support_import {
     struct agent_keys keys;
     struct envelope_signer node; // signs for `keys`
     struct envelope_signer alice;
-    struct buffer file;
-    size_t record_count; // kinds 01-23 in the file
+    struct birth_records records;
 };
 
 // Genesis, Alice, the node's record and its keys.
 void support_import_init(struct support_import *import);
 void support_import_deinit(struct support_import *import);
 
-void support_import_add(struct support_import *import, struct bytes envelope); // length and record
 // An alive record of the node, saying it is reached at `address`.
 void support_import_add_alive(struct support_import *import, const char *address);
 void support_import_add_definition(struct support_import *import, const char *name);

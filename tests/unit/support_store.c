@@ -59,6 +59,7 @@ int support_store_tear_down(void **state)
 
 void support_store_wait(struct support_store *fixture, struct event *ret_event)
 {
+    store_flush(fixture->store);
     while (!store_next(fixture->store, ret_event)) {
         struct pollfd waited = {.fd = store_descriptor(fixture->store), .events = POLLIN};
         if (poll(&waited, 1, 60000) != 1)

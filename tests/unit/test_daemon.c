@@ -218,7 +218,6 @@ static void it_takes_in_what_init_left_and_answers_clients(void **state)
     assert_int_equal(reply.is.status.generation >> MEMBER_GENERATION_CHANCE_BITS, 1);
     assert_string_equal(reply.is.status.node_name, "here");
     arena_deinit(&arena);
-    assert_int_equal(faccessat(net, "import", F_OK, 0), -1);
     assert_true(log_has("listening on 127.0.0.1:"));
     link_deinit(&runner);
     assert_int_equal(wait_for_end(), DAEMON_ENDED);

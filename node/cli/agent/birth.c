@@ -2,16 +2,22 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/cli/output/print.h"
+#include "node/io/store/ballast.h"
+#include "node/io/store/store.h"
 
-static const char IMPORT[] = "import", SEEDS[] = "seeds";
+static const char SEEDS[] = "seeds";
 
-void birth_sign_keys(const struct agent_keys *keys, const struct record_id *admission, struct buffer *out)
+struct record_id birth_sign_keys(const struct agent_keys *keys, const struct record_id *admission,
+                                 struct buffer *out)
 {
     struct node_keys record = {
         .datagram_key = agent_keys_datagram_key(keys), .serial = 1, .admission = admission->hash};
@@ -19,9 +25,92 @@ void birth_sign_keys(const struct agent_keys *keys, const struct record_id *admi
     struct buffer body = {0};
     snprintf(record.version, sizeof record.version, "%s", KATYDID_VERSION);
     node_keys_encode(&record, &body);
-    envelope_sign(&signer, ENVELOPE_KEYS, buffer_view(&body), out);
+    struct record_id id = envelope_sign(&signer, ENVELOPE_KEYS, buffer_view(&body), out);
     sodium_memzero(&signer, sizeof signer);
     buffer_deinit(&body);
+    return id;
+}
+
+static struct envelope parse(struct bytes verified)
+{
+    struct envelope envelope;
+    int outcome = envelope_parse(verified, &envelope);
+    assert(outcome == 0);
+    return envelope;
+}
+
+void birth_add_record(struct birth_records *records, const struct hash *id, struct bytes envelope)
+{
+    const struct envelope parsed = parse(envelope);
+    *APPEND(records->writes, records->count, records->capacity) =
+        (struct effect_write){.kind = EFFECT_WRITE_RECORD,
+                              .record = *id,
+                              .record_kind = parsed.kind,
+                              .signer = parsed.signer,
+                              .envelope = envelope};
+}
+
+// Under the name by which the core keeps the members it has met.
+void birth_add_member(struct birth_records *records, struct bytes envelope)
+{
+    const struct node_id signer = parse(envelope).signer;
+    char key[sizeof "member/" + 2 * sizeof signer] = "member/";
+    hex_encode(signer.b, sizeof signer, key + strlen(key));
+    arena_allow(&records->arena, sizeof key);
+    *APPEND(records->writes, records->count, records->capacity) = (struct effect_write){
+        .kind = EFFECT_WRITE_META, .key = arena_text(&records->arena, bytes_of_text(key)), .value = envelope};
+}
+
+void birth_records_deinit(struct birth_records *records)
+{
+    free(records->writes);
+    arena_deinit(&records->arena);
+}
+
+// In runner/, where nobody else can lay a trap for SQLite.
+static int make_store(const struct agent_dir *dir, const struct birth_records *records)
+{
+    char path[PATH_MAX];
+    struct store *store = NULL;
+    if (snprintf(path, sizeof path, "%s/runner/" STORE_FILE, dir->path) >= (int)sizeof path)
+        return -ENAMETOOLONG;
+    unlinkat(dir->runner, STORE_FILE, 0); // of a try before
+    int outcome = store_open(path, &(struct store_options){0}, &store);
+    if (!outcome)
+        outcome = store_write_now(store, records->writes, records->count);
+    store_close(store);
+    bool is_log_left = unlinkat(dir->runner, STORE_FILE "-wal", 0) == 0; // no room to copy it into the file
+    return outcome == STORE_FULL || is_log_left ? -ENOSPC : outcome ? -EIO : 0;
+}
+
+static int hand_over(const struct agent_dir *dir, const char *name)
+{
+    bool is_done = fchmodat(dir->runner, name, 0600, 0) == 0 &&
+                   fchownat(dir->runner, name, dir->network_user, dir->network_group, 0) == 0 &&
+                   renameat(dir->runner, name, dir->net, name) == 0 && fsync(dir->net) == 0;
+    return is_done ? 0 : -errno;
+}
+
+// Where there is no room for them now, the agent tries again.
+static void make_ballasts(const struct agent_dir *dir)
+{
+    struct ballast ballast;
+    ballast_init(&ballast, dir->runner);
+    if (ballast_make(&ballast) && hand_over(dir, BALLAST_FILE) == 0) {
+        ballast_init(&ballast, dir->runner);
+        (void)!ballast_make(&ballast);
+    }
+}
+
+static int save_store(const struct agent_dir *dir, const struct birth_records *records)
+{
+    int error = make_store(dir, records);
+    if (error)
+        return error;
+    // Of a node whose runner/ was removed: its history may be wanted.
+    renameat(dir->net, STORE_FILE, dir->net, "former.db");
+    renameat(dir->net, STORE_FILE "-wal", dir->net, "former.db-wal");
+    return hand_over(dir, STORE_FILE);
 }
 
 // The folder belongs to the network process: what lies there under that name may be a trap, and is not
@@ -49,15 +138,16 @@ static int save_file(const struct agent_dir *dir, const char *name, struct bytes
 int birth_save(const struct agent_dir *dir, const struct birth *birth)
 {
     int error = agent_keys_save(dir->net, dir->network_user, dir->network_group, birth->keys);
-    if (!error)
-        error = save_file(dir, IMPORT, birth->records);
     if (!error && birth->seeds.size)
         error = save_file(dir, SEEDS, birth->seeds);
     if (!error)
-        error = evidence_create(dir->runner, &birth->runner);
+        error = save_store(dir, birth->records);
+    if (!error && (error = evidence_create(dir->runner, &birth->runner)))
+        unlinkat(dir->net, STORE_FILE, 0);
     if (error) {
-        unlinkat(dir->net, IMPORT, 0);
         unlinkat(dir->net, SEEDS, 0);
+        return print_failure("%s: %s", dir->path, strerror(-error));
     }
-    return error ? print_failure("%s: %s", dir->path, strerror(-error)) : COMMAND_DONE;
+    make_ballasts(dir);
+    return COMMAND_DONE;
 }

@@ -14,7 +14,6 @@
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
-#include "proto/parcel.h"
 
 enum {
     WEIGHT_USUAL = 100,
@@ -30,6 +29,7 @@ struct making {
     struct agent_keys node;
     struct fleet_id fleet;
     struct buffer genesis, authority, node_record, node_keys; // envelopes
+    struct birth_records records;                             // all of them, for the network process
     char *keys;                                               // the person's directory
 };
 
@@ -45,6 +45,7 @@ static void forget(struct making *making)
     buffer_deinit(&making->authority);
     buffer_deinit(&making->node_record);
     buffer_deinit(&making->node_keys);
+    birth_records_deinit(&making->records);
     free(making->keys);
 }
 
@@ -66,13 +67,15 @@ static int read_options(const struct command_line *line, struct making *making)
 
 // ---- keys and records ----
 
-static void sign(const struct keystore_key *key, enum envelope_kind kind, struct buffer *body,
-                 struct buffer *out, struct record_id *ret_id)
+static struct record_id sign(struct making *making, const struct keystore_key *key, enum envelope_kind kind,
+                             struct buffer *body, struct buffer *out)
 {
     struct envelope_signer signer = keystore_signer(key);
-    *ret_id = envelope_sign(&signer, kind, buffer_view(body), out);
+    struct record_id id = envelope_sign(&signer, kind, buffer_view(body), out);
+    birth_add_record(&making->records, &id.hash, buffer_view(out));
     sodium_memzero(&signer, sizeof signer);
     buffer_deinit(body);
+    return id;
 }
 
 static void make_genesis(struct making *making)
@@ -80,12 +83,10 @@ static void make_genesis(struct making *making)
     const struct public_key roots[] = {making->root.public_key, making->spare.public_key};
     struct genesis genesis = {.root_keys = roots, .root_key_count = COUNT_OF(roots), .threshold = 1};
     struct buffer body = {0};
-    struct record_id id;
     clock_entropy(genesis.random, sizeof genesis.random);
     memcpy(genesis.name, making->fleet_name, NAME_ROOM);
     genesis_encode(&genesis, &body);
-    sign(&making->root, ENVELOPE_GENESIS, &body, &making->genesis, &id);
-    making->fleet.hash = id.hash;
+    making->fleet.hash = sign(making, &making->root, ENVELOPE_GENESIS, &body, &making->genesis).hash;
     making->root.fleet = making->spare.fleet = making->operator_.fleet = making->node.fleet = making->fleet;
 }
 
@@ -106,10 +107,9 @@ static void make_authority(struct making *making)
                                 .user_count = 1}},
     };
     struct buffer body = {0};
-    struct record_id id;
     memcpy(entry.operator_.name, making->operator_.name, NAME_ROOM);
     authority_entry_encode(&entry, &body);
-    sign(&making->root, ENVELOPE_AUTHORITY, &body, &making->authority, &id);
+    sign(making, &making->root, ENVELOPE_AUTHORITY, &body, &making->authority);
 }
 
 static struct record_id make_node_record(struct making *making)
@@ -122,12 +122,10 @@ static struct record_id make_node_record(struct making *making)
         .authority_number = 1,
     };
     struct buffer body = {0};
-    struct record_id id;
     clock_entropy(record.salt, sizeof record.salt);
     memcpy(record.name, making->node_name, NAME_ROOM);
     node_record_encode(&record, &body);
-    sign(&making->operator_, ENVELOPE_NODE, &body, &making->node_record, &id);
-    return id;
+    return sign(making, &making->operator_, ENVELOPE_NODE, &body, &making->node_record);
 }
 
 static void make_all(struct making *making)
@@ -141,7 +139,8 @@ static void make_all(struct making *making)
     make_genesis(making);
     make_authority(making);
     struct record_id node_record = make_node_record(making);
-    birth_sign_keys(&making->node, &node_record, &making->node_keys);
+    struct record_id keys = birth_sign_keys(&making->node, &node_record, &making->node_keys);
+    birth_add_record(&making->records, &keys.hash, buffer_view(&making->node_keys));
 }
 
 // ---- to disk ----
@@ -166,15 +165,10 @@ static int save_person(struct making *making)
 
 static int save_node(const struct agent_dir *dir, struct making *making)
 {
-    const struct buffer *records[] = {&making->genesis, &making->authority, &making->node_record,
-                                      &making->node_keys};
     struct bytes authority = buffer_view(&making->authority), node = buffer_view(&making->node_record);
-    struct buffer parcel = {0};
-    for (size_t i = 0; i < COUNT_OF(records); i++)
-        parcel_add(&parcel, buffer_view(records[i]));
     struct birth birth = {
         .keys = &making->node,
-        .records = buffer_view(&parcel),
+        .records = &making->records,
         .runner = {.pin = {.fleet = making->fleet, .node_key = agent_keys_node_key(&making->node)},
                    .genesis = buffer_view(&making->genesis),
                    .authority = &authority,
@@ -183,9 +177,7 @@ static int save_node(const struct agent_dir *dir, struct making *making)
                    .node_count = 1},
     };
     memcpy(birth.runner.pin.node_name, making->node_name, NAME_ROOM);
-    int status = birth_save(dir, &birth);
-    buffer_deinit(&parcel);
-    return status;
+    return birth_save(dir, &birth);
 }
 
 // ---- what was made ----

@@ -22,7 +22,6 @@
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
-#include "proto/parcel.h"
 
 enum {
     TOKEN_FILE_SIZE_MAX = 16 * 1024, // with any line breaks a mail program may have added
@@ -39,7 +38,8 @@ struct joining {
     struct joiner joiner;
     int socket; // -1: none; open while the inviter waits for our keys record
     struct newcomer newcomer;
-    struct buffer keys_record;    // envelope
+    struct buffer keys_record; // envelope
+    struct record_id keys_id;
     char failures[FAILURES_ROOM]; // what came of each address
 };
 
@@ -252,23 +252,22 @@ static void add_views(struct roster *views, const struct directory *directory, s
 }
 
 // All that was proved, for the network process: it finds the others by their alive records.
-static void pack(const struct joining *joining, struct buffer *out)
+static void pack(struct joining *joining, struct birth_records *out)
 {
-    const struct newcomer *newcomer = &joining->newcomer;
-    struct record_queue queue = {0};
-    struct roster views = {0};
-    parcel_add(out, buffer_view(&newcomer->log.genesis_envelope));
-    for (size_t i = 0; i < newcomer->log.entry_count; i++)
-        parcel_add(out, buffer_view(&newcomer->log.entries[i]->envelope));
-    for (const struct directory_node *node = NULL; (node = directory_next(&newcomer->directory, node));)
-        directory_prove(&newcomer->directory, &node->id, &queue);
-    add_views(&views, &newcomer->directory, &queue);
-    for (size_t i = 0; i < views.count; i++)
-        parcel_add(out, views.records[i]);
-    parcel_add(out, buffer_view(&joining->keys_record));
+    struct newcomer *newcomer = &joining->newcomer;
+    const struct authority_log *log = &newcomer->log;
+    const struct reconcile_view nodes = directory_live(&newcomer->directory);
+    birth_add_record(out, &log->fleet.hash, buffer_view(&log->genesis_envelope));
+    for (size_t i = 0; i < log->entry_count; i++)
+        birth_add_record(out, &log->entries[i]->id.hash, buffer_view(&log->entries[i]->envelope));
+    for (size_t i = 0; i < nodes.count; i++) {
+        const struct record_id id = {nodes.items[i].id};
+        birth_add_record(out, &id.hash,
+                         directory_record_bytes(directory_find_record(&newcomer->directory, &id)));
+    }
+    birth_add_record(out, &joining->keys_id.hash, buffer_view(&joining->keys_record));
     for (size_t i = 0; i < newcomer->member_count; i++)
-        parcel_add(out, newcomer->members[i]);
-    roster_deinit(&views);
+        birth_add_member(out, newcomer->members[i]);
 }
 
 static void add_seeds(const struct token *token, struct buffer *out)
@@ -286,7 +285,8 @@ static int save(struct joining *joining)
     struct newcomer *newcomer = &joining->newcomer;
     struct record_queue queue = {0};
     struct roster authority = {0}, node = {0};
-    struct buffer records = {0}, seeds = {0};
+    struct birth_records records = {0};
+    struct buffer seeds = {0};
     for (size_t i = 0; i < newcomer->log.entry_count; i++)
         roster_add(&authority, buffer_view(&newcomer->log.entries[i]->envelope));
     directory_prove(&newcomer->directory, &newcomer->self->id, &queue);
@@ -294,7 +294,7 @@ static int save(struct joining *joining)
     pack(joining, &records);
     add_seeds(&joining->token, &seeds);
     struct birth birth = {.keys = &joining->keys,
-                          .records = buffer_view(&records),
+                          .records = &records,
                           .seeds = buffer_view(&seeds),
                           .runner = {.pin = {.fleet = joining->token.fleet, .node_key = newcomer->self->key},
                                      .genesis = buffer_view(&newcomer->log.genesis_envelope),
@@ -306,7 +306,7 @@ static int save(struct joining *joining)
     int status = birth_save(&joining->dir, &birth);
     roster_deinit(&authority);
     roster_deinit(&node);
-    buffer_deinit(&records);
+    birth_records_deinit(&records);
     buffer_deinit(&seeds);
     return status;
 }
@@ -352,7 +352,7 @@ static int join(const struct command_line *line, struct joining *joining)
     if (status != COMMAND_DONE)
         return status;
     joining->keys.fleet = joining->token.fleet;
-    birth_sign_keys(&joining->keys, &joining->joiner.admission, &joining->keys_record);
+    joining->keys_id = birth_sign_keys(&joining->keys, &joining->joiner.admission, &joining->keys_record);
     status = save(joining);
     if (status != COMMAND_DONE)
         return status;

@@ -30,7 +30,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { DOOR_WEIGHT = 100, DOOR_MEMBER_MAX = 16, DOOR_BATCH_BYTES = 48 * 1024 };
+enum {
+    DOOR_WEIGHT = 100,
+    DOOR_MEMBER_MAX = 16,
+    DOOR_BATCH_BYTES = 48 * 1024,
+    DOOR_DIRECTORY_BYTES = 256 * 1024, // some six hundred nodes; of more its agent fetches the rest
+};
 
 static const struct directory_record *find_invite(const struct intake *intake,
                                                   const uint8_t tag[STREAM_TAG_SIZE])
@@ -249,7 +254,20 @@ static void add_member(struct intake *intake, struct batch *batch, const struct 
     batch_add(batch, buffer_view(&member->record));
 }
 
-// Genesis, the authority log, this node, the new one, and some members with where they are reached.
+// Machines are let in one by one and switched on together: what each knows by then it need not ask for.
+static void add_directory(struct intake *intake, struct batch *batch)
+{
+    const struct reconcile_view live = directory_live(&intake->self->directory);
+    for (size_t i = 0, size = 0; i < live.count && size < DOOR_DIRECTORY_BYTES; i++) {
+        const struct record_id id = {live.items[i].id};
+        const struct bytes record =
+            directory_record_bytes(directory_find_record(&intake->self->directory, &id));
+        batch_add(batch, record);
+        size += record.size;
+    }
+}
+
+// Genesis, the authority log, this node, the new one, the others, and of some where they are reached.
 static void hand_over(struct intake *intake, struct link *link, const struct door_guest *guest)
 {
     struct batch *batch = base_alloc(1, sizeof *batch);
@@ -259,6 +277,7 @@ static void hand_over(struct intake *intake, struct link *link, const struct doo
         batch_add(batch, buffer_view(&intake->self->authority.entries[i]->envelope));
     add_proof(intake, batch, &intake->self->id);
     add_proof(intake, batch, &guest->node);
+    add_directory(intake, batch);
     const struct members *members = gossip_members(intake->fleet->gossip);
     add_member(intake, batch, gossip_find(intake->fleet->gossip, &intake->self->id));
     for (size_t i = 0, told = 0; i < members->count && told < DOOR_MEMBER_MAX; i++) {

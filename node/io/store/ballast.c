@@ -5,7 +5,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-static const char name[] = "ballast";
+static const char name[] = BALLAST_FILE;
 
 void ballast_init(struct ballast *ballast, int directory)
 {

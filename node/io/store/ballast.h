@@ -10,6 +10,8 @@
 
 #include "proto/base.h"
 
+#define BALLAST_FILE "ballast"
+
 enum {
     BALLAST_SIZE = 1024 * 1024,
     BALLAST_ROOM = 4 * 1024 * 1024, // on the disk before a ballast is written

@@ -26,6 +26,7 @@ struct store {
     uv_thread_t thread;
     bool has_thread;
     struct delivery_queue answers;
+    struct request_list new_writes, new_queries; // the caller's, until store_flush; owned
 
     uv_mutex_t lock; // for the next four
     uv_cond_t handed_over;
@@ -292,24 +293,27 @@ void store_start(struct store *store)
     store->has_thread = true;
 }
 
-static void hand_over(struct store *store, struct request_list *list, struct request *request)
+void store_flush(struct store *store)
 {
+    if (!store->new_writes.first && !store->new_queries.first)
+        return;
     uv_mutex_lock(&store->lock);
-    request_add(list, request);
-    uv_cond_signal(&store->handed_over);
+    request_move(&store->new_writes, &store->writes);
+    request_move(&store->new_queries, &store->queries);
     uv_mutex_unlock(&store->lock);
+    uv_cond_signal(&store->handed_over);
 }
 
 void store_write(struct store *store, const struct effect_write *write)
 {
     struct request *request = request_new_write(write);
     atomic_fetch_add(&store->commit.unsettled_bytes, request->size_bytes);
-    hand_over(store, &store->writes, request);
+    request_add(&store->new_writes, request);
 }
 
 void store_query(struct store *store, const struct effect_query *query)
 {
-    hand_over(store, &store->queries, request_new_query(query));
+    request_add(&store->new_queries, request_new_query(query));
 }
 
 uint64_t store_unsettled_bytes(const struct store *store)
@@ -336,6 +340,7 @@ void store_close(struct store *store)
 {
     if (!store)
         return;
+    store_flush(store);
     delivery_close(&store->answers);
     uv_mutex_lock(&store->lock);
     store->closing = true;

@@ -6,7 +6,7 @@
 // What comes of it is fetched with store_next when store_descriptor is readable.
 //
 // Life: store_open (migrates; no thread yet), the functions of the calling thread, store_start,
-// then write, query and next, at last store_close, which drains.
+// then write, query, flush and next, at last store_close, which drains.
 //
 // EVENT_STORED comes in the order of tickets and says that every write up to its ticket is settled: on
 // the disk, or refused, which each has its own EVENT_STORED to say. Full disk: writes of class MAY are
@@ -20,6 +20,8 @@
 #include "node/core/effect.h"
 
 struct store;
+
+#define STORE_FILE "katydid.db" // in DIR/net
 
 struct store_options {
     const char *vfs;           // of SQLite; NULL: the platform's. Tests record through their own
@@ -56,6 +58,8 @@ void store_start(struct store *store);
 
 void store_write(struct store *store, const struct effect_write *write);
 void store_query(struct store *store, const struct effect_query *query);
+// The thread gets what was written and asked since the last call: woken for each, it would sync for each.
+void store_flush(struct store *store);
 // Bytes handed over and not settled yet: whoever feeds the store stops while this is large.
 uint64_t store_unsettled_bytes(const struct store *store);
 // Segments and due times given up so far to stay within size_max_bytes.
