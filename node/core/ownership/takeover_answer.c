@@ -73,7 +73,9 @@ static bool is_being_answered(const struct takeovers *takeovers, const struct no
 {
     for (size_t i = 0; i < takeovers->count; i++) {
         const struct takeover_answer *answer = takeovers->answers[i];
-        for (size_t k = 0; node_id_equal(&answer->to, to) && k < answer->item_count; k++) {
+        if (!node_id_equal(&answer->to, to))
+            continue;
+        for (size_t k = 0; k < answer->item_count; k++) {
             const struct takeover_item *item = &answer->items[k];
             if (item->asked.life == asked->life && item->asked.epoch_number == asked->epoch_number &&
                 strcmp(item->asked.job, asked->job) == 0)
@@ -253,11 +255,11 @@ static void begin(struct takeovers *takeovers, struct takeover_answer *answer)
 static void keep_waiting(struct takeovers *takeovers, const struct takeover_waiting *asking)
 {
     size_t of_one = 0;
-    if (takeovers->self->now_ms >= asking->until_ms)
+    if (takeovers->self->now_ms >= asking->until_ms || takeovers->waiting_count == TAKEOVER_WAITING_COUNT_MAX)
         return;
     for (size_t i = 0; i < takeovers->waiting_count; i++)
         of_one += node_id_equal(&takeovers->waiting[i].from, &asking->from);
-    if (takeovers->waiting_count == TAKEOVER_WAITING_COUNT_MAX || of_one == TAKEOVER_WAITING_OF_ONE_MAX)
+    if (of_one == TAKEOVER_WAITING_OF_ONE_MAX)
         return;
     *APPEND(takeovers->waiting, takeovers->waiting_count, takeovers->waiting_capacity) = *asking;
 }
@@ -289,7 +291,10 @@ static void answer_take(struct takeovers *takeovers, const struct node_id *from,
         const struct message_take_job *asked = &take->jobs[i];
         const struct ledger_epoch epoch = {.number = asked->epoch_number, .node = *from};
         const struct takeover_waiting asking = {.from = *from, .asked = *asked, .until_ms = until_ms};
-        struct job *job = is_being_answered(takeovers, from, asked) ? NULL : find_asked(takeovers, &asking);
+        struct job *job = find_asked(takeovers, &asking);
+        if (job && ledger_epoch_compare(&job->tenure.promised, &epoch) >= 0 &&
+            is_being_answered(takeovers, from, asked))
+            continue;
         enum promise outcome = job ? judge(takeovers, job, &epoch) : PROMISE_NOT_YET;
         if (outcome == PROMISE_REFUSED)
             refused[refused_count++] = refusal(asked, &job->tenure.promised);
@@ -334,6 +339,22 @@ static bool is_early(struct takeovers *takeovers, const struct takeover_waiting 
            judge(takeovers, job, &epoch) == PROMISE_NOT_YET;
 }
 
+// The first, with those that came in one message with it. Returns how many.
+static size_t answer_together(struct takeovers *takeovers, const struct takeover_waiting *ready, size_t count)
+{
+    size_t together = 1;
+    while (together < count && ready[together].until_ms == ready->until_ms &&
+           node_id_equal(&ready[together].from, &ready->from))
+        together++;
+    struct message_take_job *jobs = base_alloc(together, sizeof *jobs);
+    for (size_t i = 0; i < together; i++)
+        jobs[i] = ready[i].asked;
+    answer_take(takeovers, &ready->from, &(struct message_take){.jobs = jobs, .count = together},
+                ready->until_ms);
+    free(jobs);
+    return together;
+}
+
 // Most go on waiting, and stay where they are.
 void takeover_answer_waiting(struct takeovers *takeovers, bool all)
 {
@@ -351,10 +372,8 @@ void takeover_answer_waiting(struct takeovers *takeovers, bool all)
             ready[count++] = asking;
     }
     takeovers->waiting_count = kept;
-    for (size_t i = 0; i < count; i++) {
-        const struct message_take take = {.jobs = &ready[i].asked, .count = 1};
-        answer_take(takeovers, &ready[i].from, &take, ready[i].until_ms);
-    }
+    for (size_t i = 0; i < count;)
+        i += answer_together(takeovers, ready + i, count - i);
     free(ready);
 }
 
@@ -505,7 +524,7 @@ static void finish(struct takeovers *takeovers, const struct takeover_answer *an
     struct told told = {.jobs = base_alloc(answer->item_count, sizeof *told.jobs),
                         .cursors =
                             base_alloc(answer->item_count * LIMIT_TRIGGER_COUNT_MAX, sizeof *told.cursors),
-                        .running = base_alloc(LIMIT_RUNNING_COUNT_MAX, sizeof *told.running)};
+                        .running = base_resize(NULL, LIMIT_RUNNING_COUNT_MAX, sizeof *told.running)};
     for (size_t i = 0; i < answer->item_count; i++)
         if (!answer->items[i].is_left_out)
             tell_item(takeovers, &told, answer, &answer->items[i]);
