@@ -281,7 +281,7 @@ static size_t choose_introducers(const struct gossip *gossip, struct members_nod
     size_t count = 0;
     for (size_t i = 0; i < INTRODUCER_COUNT; i++) {
         struct members_node *node = introducer_at(gossip, i);
-        if (node && is_tellable(&gossip->members, node))
+        if (is_tellable(&gossip->members, node) && (!count || chosen[0] != node))
             chosen[count++] = node;
     }
     return count;
@@ -338,14 +338,13 @@ bool courier_round(struct gossip *gossip)
 void courier_flood(struct gossip *gossip)
 {
     struct members_node *chosen[GOSSIP_FAN_OUT];
-    if (rumor_is_flood(&gossip->rumors))
+    if (gossip->untold_count >= COURIER_FLOOD_NEWS)
         gossip->flood_rounds = COURIER_FLOOD_ROUNDS;
+    gossip->untold_count = 0;
     size_t count = gossip->flood_rounds ? choose_members(gossip, chosen) : 0;
     for (size_t i = 0; i < count; i++)
         outputs_add(
             &gossip->outbox,
             &(struct gossip_output){.kind = GOSSIP_DIFFERS, .node = chosen[i]->id, .what = GOSSIP_TABLE});
-    if (count && rumor_is_flood(&gossip->rumors))
-        rumor_forget_news(&gossip->rumors);
     gossip->flood_rounds -= gossip->flood_rounds > 0;
 }

@@ -10,7 +10,8 @@ struct gossip;
 enum {
     COURIER_PUSH_MS = 5,          // between two pushes of urgent news
     COURIER_PACKET_COUNT_MAX = 4, // to one member in one push or round
-    COURIER_FLOOD_ROUNDS = 3,     // after the last flood: who was missed by one is met in the next
+    COURIER_FLOOD_ROUNDS = 4,     // after the last flood: who was missed by one is met in the next
+    COURIER_FLOOD_NEWS = 16,      // in one round: the flood goes on
     COURIER_VOUCH_UNIT_MS = 100,
     COURIER_NOT_VOUCHED = 255, // in the byte before a claim of life
 };

@@ -158,7 +158,8 @@ static void alive_taken(struct gossip *gossip, const struct gossip_record *recor
     }
     rumor_remove_suspicions(&gossip->rumors, &node->id);
     bool is_direct = node_id_equal(&record->from, &record->signer);
-    bool is_listed = record->is_repair && !is_direct && novelty == NOVELTY_MEMBER; // others may know of it
+    bool is_listed = // others may know of it
+        record->is_repair && !is_direct && (novelty == NOVELTY_MEMBER || introducer_is_rush(gossip));
     if (!is_listed && !introducer_left_ms(gossip))
         retell(gossip, RUMOR_ALIVE, record, rumor_key(&node->id, NULL));
     if (members_is_self(&gossip->members, node)) {
@@ -190,6 +191,18 @@ static struct address former_place(const struct members_node *node, const struct
     return node->addresses[0];
 }
 
+// What the teller adds to a claim that is held here.
+static void hear_teller(struct gossip *gossip, struct members_node *node, const struct gossip_record *record)
+{
+    bool is_listed = record->is_repair && !node_id_is_zero(&record->from);
+    if (is_listed && !gossip->listed_ms)
+        gossip->listed_ms = gossip->now_ms;
+    if (record->vouched_ms != GOSSIP_NOT_VOUCHED)
+        judge_vouched(gossip, node, &record->from, record->vouched_ms);
+    if (is_listed && node->state == MEMBERS_DEAD) // for the teller it lives; its turn may be minutes away
+        judge_check(gossip, node, NULL);
+}
+
 int gossip_add_alive(struct gossip *gossip, const struct gossip_record *record,
                      const struct member_alive *alive)
 {
@@ -210,8 +223,8 @@ int gossip_add_alive(struct gossip *gossip, const struct gossip_record *record,
         courier_correct(gossip, &record->from, node); // who tells of all members is told of all
     if (outcome == CLAIMS_KNOWN && record->is_repair)
         courier_accuse(gossip, &record->from, node); // it missed what we hold against this member
-    if (node && record->vouched_ms != GOSSIP_NOT_VOUCHED && (outcome == 0 || outcome == CLAIMS_KNOWN))
-        judge_vouched(gossip, node, &record->from, record->vouched_ms);
+    if (node && (outcome == 0 || outcome == CLAIMS_KNOWN))
+        hear_teller(gossip, node, record);
     return outcome;
 }
 
@@ -220,8 +233,7 @@ bool gossip_holds(struct gossip *gossip, const struct gossip_record *record)
     struct members_node *node = members_find(&gossip->members, &record->signer);
     if (!node || node->accusation_count || !bytes_equal(buffer_view(&node->record), record->envelope))
         return false;
-    if (record->vouched_ms != GOSSIP_NOT_VOUCHED)
-        judge_vouched(gossip, node, &record->from, record->vouched_ms);
+    hear_teller(gossip, node, record);
     return true;
 }
 
@@ -337,6 +349,11 @@ void gossip_add_contact(struct gossip *gossip, const struct node_id *id, const s
     judge_check(gossip, node, NULL);
 }
 
+void gossip_set_admitted(struct gossip *gossip, size_t count)
+{
+    gossip->admitted_count = count;
+}
+
 void gossip_add_seed(struct gossip *gossip, const struct address *address)
 {
     for (size_t i = 0; i < gossip->seed_count; i++)
@@ -400,6 +417,12 @@ void gossip_set_authority(struct gossip *gossip, uint64_t number, const struct h
 int gossip_spread(struct gossip *gossip, const struct gossip_news *news)
 {
     assert(news->class >= RUMOR_NEWS);
+    if (gossip->rumors.group_count[RUMOR_GROUP_NEWS] >= RUMOR_FLOOD_COUNT)
+        gossip_flood(gossip);
+    if (gossip->flood_rounds >= COURIER_FLOOD_ROUNDS - 1) {
+        gossip->untold_count++;
+        return 0;
+    }
     struct rumor_words words = {.class = news->class,
                                 .urgent = news->urgent,
                                 .key = news->key,
@@ -407,6 +430,17 @@ int gossip_spread(struct gossip *gossip, const struct gossip_news *news)
                                 .data = news->data,
                                 .now_ms = gossip->now_ms};
     return rumor_add(&gossip->rumors, &words);
+}
+
+void gossip_flood(struct gossip *gossip)
+{
+    gossip->flood_rounds = COURIER_FLOOD_ROUNDS;
+    rumor_forget_news(&gossip->rumors);
+}
+
+bool gossip_is_flooded(const struct gossip *gossip)
+{
+    return gossip->flood_rounds > 1;
 }
 
 static void perform_probes(struct gossip *gossip)

@@ -91,6 +91,8 @@ int gossip_add_suspicion(struct gossip *gossip, const struct gossip_record *reco
 
 // A member we were told of (by an admission, an invite), and where it may be reached.
 void gossip_add_contact(struct gossip *gossip, const struct node_id *id, const struct address *address);
+// How many nodes were let in, this one too: at a first start far more than have said anything yet.
+void gossip_set_admitted(struct gossip *gossip, size_t count);
 // An address where some member may be found; at most GOSSIP_SEED_COUNT_MAX, further ones are ignored.
 void gossip_add_seed(struct gossip *gossip, const struct address *address);
 // It belongs to the fleet no more, whatever it says: it counts as one that has left.
@@ -118,6 +120,9 @@ struct gossip_news {
 
 // 0, RUMOR_TOO_LARGE or RUMOR_KNOWN.
 int gossip_spread(struct gossip *gossip, const struct gossip_news *news);
+// More news has come than is worth telling one by one: for some rounds tables are compared instead.
+void gossip_flood(struct gossip *gossip);
+bool gossip_is_flooded(const struct gossip *gossip);
 
 enum gossip_output_kind {
     GOSSIP_SEND,           // seal `data` for `node` and send it to `address`, or say it `over_stream`

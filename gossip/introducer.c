@@ -3,48 +3,94 @@
 #include "gossip/judge.h"
 #include "gossip/state.h"
 
+static size_t fleet_count(const struct gossip *gossip)
+{
+    return MAX_OF(gossip->members.count, gossip->admitted_count);
+}
+
+// At its first start a node knows of most others only that they were let in.
+static bool lacks_some(const struct gossip *gossip)
+{
+    return gossip->members.count < gossip->admitted_count;
+}
+
+// Its part of a time that is meant for INTRODUCER_MEMBER_MAX members.
+static uint64_t share_ms(const struct gossip *gossip, uint64_t ms)
+{
+    return ms * MIN_OF(fleet_count(gossip), (size_t)INTRODUCER_MEMBER_MAX) / INTRODUCER_MEMBER_MAX;
+}
+
+static bool have_many_begun(const struct gossip *gossip)
+{
+    return gossip->begun_count * INTRODUCER_MANY_PART >= fleet_count(gossip);
+}
+
 // Until then many start, as far as this node knows.
 static uint64_t rush_end_ms(const struct gossip *gossip)
 {
-    size_t count = gossip->members.count;
-    uint64_t while_ms = INTRODUCER_MEMBER_MS * MIN_OF(count, (size_t)INTRODUCER_MEMBER_MAX);
-    // Where nobody answers they are starting as well, or gone.
+    uint64_t while_ms = share_ms(gossip, INTRODUCER_WHILE_MS);
+    // Where nobody tells of anybody they are starting as well, or gone.
     uint64_t since_ms =
-        gossip->answered_ms ? gossip->answered_ms : MIN_OF(gossip->now_ms, gossip->started_ms + 2 * while_ms);
-    uint64_t end_ms = since_ms + while_ms;
-    if (gossip->begun_count * INTRODUCER_MANY_PART >= count)
-        end_ms = MAX_OF(
-            end_ms, MAX_OF(gossip->begun_ms + INTRODUCER_QUIET_MS, gossip->listed_ms + INTRODUCER_LISTED_MS));
-    return count < INTRODUCER_FLEET_MIN ? 0 : end_ms;
+        gossip->listed_ms ? gossip->listed_ms : MIN_OF(gossip->now_ms, gossip->started_ms + 2 * while_ms);
+    since_ms = MAX_OF(since_ms, gossip->woke_ms); // all have to be heard again
+    uint64_t quiet_ms = have_many_begun(gossip) ? gossip->begun_ms + INTRODUCER_QUIET_MS : 0;
+    return MIN_OF(MAX_OF(since_ms, quiet_ms) + while_ms, gossip->started_ms + INTRODUCER_RUSH_MS);
 }
 
 bool introducer_is_rush(const struct gossip *gossip)
 {
-    return gossip->now_ms < rush_end_ms(gossip);
+    return fleet_count(gossip) >= INTRODUCER_FLEET_MIN &&
+           gossip->now_ms < gossip->started_ms + INTRODUCER_RUSH_MS;
 }
 
 uint64_t introducer_left_ms(const struct gossip *gossip)
 {
     uint64_t end_ms = rush_end_ms(gossip);
-    return gossip->is_settled || gossip->now_ms >= end_ms ? 0 : end_ms - gossip->now_ms;
+    bool has_met_all = gossip->is_settled && !gossip->unheard_count && !lacks_some(gossip);
+    return has_met_all || !introducer_is_rush(gossip) ? 0 : MAX_OF(end_ms, gossip->now_ms) - gossip->now_ms;
 }
 
-// The first of those that live; NULL: there are not so many.
+// Of those that live, by id; this node where it has left and nobody does.
 static struct members_node *find_live(const struct gossip *gossip, size_t place)
 {
     for (size_t i = 0; i < gossip->members.count; i++) {
         struct members_node *node = gossip->members.nodes[i];
-        if (members_is_live(node) && !members_is_self(&gossip->members, node) && place-- == 0)
+        if (members_is_live(node) && place-- == 0)
             return node;
     }
-    return NULL;
+    return members_find(&gossip->members, &gossip->members.self);
+}
+
+static size_t ring_count(const struct gossip *gossip)
+{
+    size_t count = MAX_OF(fleet_count(gossip) / INTRODUCER_CLIENT_COUNT, (size_t)INTRODUCER_COUNT + 1);
+    return MAX_OF(MIN_OF(count, members_live_count(&gossip->members)), (size_t)1);
+}
+
+// Of this node; `count` where it is none of them.
+static size_t ring_place(const struct gossip *gossip, size_t count)
+{
+    size_t place = 0;
+    for (size_t i = 0; place < count && !members_is_self(&gossip->members, gossip->members.nodes[i]); i++)
+        place += members_is_live(gossip->members.nodes[i]);
+    return place;
 }
 
 struct members_node *introducer_at(const struct gossip *gossip, size_t number)
 {
-    size_t ring = MAX_OF(gossip->members.count / INTRODUCER_CLIENT_COUNT, (size_t)INTRODUCER_COUNT);
+    size_t count = ring_count(gossip), own = ring_place(gossip, count);
     const uint8_t *id = gossip->members.self.b;
-    return find_live(gossip, (((size_t)id[0] << 8 | id[1]) + number) % ring);
+    size_t place = own < count ? own + 1 : (size_t)id[1] << 8 | id[2];
+    struct members_node *first = members_find(&gossip->members, &gossip->answered_first);
+    struct members_node *nearest = find_live(gossip, place % count);
+    // Newcomers all come to their inviter, so it knows first; who the introducers are they cannot tell yet.
+    bool is_early = 2 * gossip->members.count < gossip->admitted_count;
+    bool stays = own < count ? number == INTRODUCER_COUNT - 1 : fleet_count(gossip) <= INTRODUCER_GUEST_MAX;
+    if (lacks_some(gossip) && first && members_is_trusted(first) && (is_early || stays))
+        return first;
+    if (own == count && members_is_trusted(nearest))
+        return nearest;
+    return find_live(gossip, (place + number) % count);
 }
 
 bool introducer_is(const struct gossip *gossip, const struct members_node *node)
@@ -57,18 +103,20 @@ bool introducer_is(const struct gossip *gossip, const struct members_node *node)
 
 uint64_t introducer_again_ms(const struct gossip *gossip)
 {
-    return INTRODUCER_AGAIN_MS * MIN_OF(gossip->members.count, (size_t)INTRODUCER_MEMBER_MAX) /
-           INTRODUCER_MEMBER_MAX;
+    return share_ms(gossip, INTRODUCER_AGAIN_MS);
 }
 
 void introducer_tick(struct gossip *gossip)
 {
     if (gossip->now_ms < gossip->introducer_ms || !introducer_left_ms(gossip))
         return;
-    struct members_node *node = introducer_at(gossip, gossip->introducer_next++ % INTRODUCER_COUNT);
     gossip->introducer_ms = gossip->now_ms + introducer_again_ms(gossip);
-    if (node)
-        judge_check(gossip, node, NULL);
+    if (have_many_begun(gossip))
+        probe_lag(&gossip->probe, share_ms(gossip, INTRODUCER_LAG_MS), gossip->now_ms);
+    size_t count = ring_count(gossip);
+    bool is_patient = ring_place(gossip, count) == count && !introducer_at(gossip, 0)->unanswered;
+    for (size_t i = 0; i < (is_patient ? 1 : INTRODUCER_COUNT); i++)
+        judge_check(gossip, introducer_at(gossip, i), NULL);
 }
 
 uint64_t introducer_deadline_ms(const struct gossip *gossip)

@@ -14,7 +14,7 @@ static struct probe_time time_of(const struct gossip *gossip)
 static uint64_t check_in_ms(struct gossip *gossip, const struct members_node *node)
 {
     uint64_t left_ms = introducer_left_ms(gossip);
-    if (left_ms && introducer_is(gossip, node))
+    if (left_ms && introducer_at(gossip, 0) == node)
         return random_below(&gossip->random, JUDGE_CHECK_SPREAD_MS);
     uint64_t spread = (uint64_t)JUDGE_CHECK_SPREAD_MS * members_live_count(&gossip->members);
     return left_ms + random_below(&gossip->random, MIN_OF(spread, (uint64_t)JUDGE_CHECK_SPREAD_MS_MAX));
@@ -119,8 +119,8 @@ static void note_size(struct gossip *gossip, struct members_node *node, const st
 void judge_acked(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
 {
     gossip->failures = 0;
-    if (!gossip->answered_ms)
-        gossip->answered_ms = gossip->now_ms;
+    if (node_id_is_zero(&gossip->answered_first))
+        gossip->answered_first = node->id;
     node->attempts = 0;
     node->is_behind = false;
     roundtrip_add(&node->roundtrip, gossip->now_ms - ack->sent_ms);
@@ -158,8 +158,6 @@ void judge_vouched(struct gossip *gossip, struct members_node *node, const struc
     uint64_t at_ms = gossip->now_ms - age_ms;
     if (node->state == MEMBERS_DEAD && (node->accusation_count || at_ms <= node->state_ms))
         return; // it has to refute, or the ack is older than its death
-    if (!node->heard)
-        gossip->listed_ms = gossip->now_ms;
     members_hear(&gossip->members, node, at_ms, false, gossip->now_ms);
     judge_review(gossip, node);
 }
@@ -289,7 +287,7 @@ static void node_due(struct gossip *gossip, struct members_node *node)
 {
     switch (node->state) {
     case MEMBERS_ALIVE:
-        if (introducer_left_ms(gossip) && !introducer_is(gossip, node)) {
+        if (introducer_left_ms(gossip) && introducer_at(gossip, 0) != node) {
             set_timer(gossip, node, gossip->now_ms + check_in_ms(gossip, node));
             return;
         }
@@ -354,9 +352,11 @@ static void contact_seed(struct gossip *gossip)
 
 static void settle(struct gossip *gossip)
 {
+    if (gossip->now_ms >= gossip->settle_ms) // those who are left alone have not been asked in vain
+        gossip->settle_ms = gossip->now_ms + introducer_left_ms(gossip);
     bool is_over = gossip->now_ms >= gossip->settle_ms;
     bool is_waiting = false;
-    for (size_t i = 0; i < gossip->members.count; i++) {
+    for (size_t i = 0; i < gossip->members.count && (is_over || !is_waiting); i++) {
         struct members_node *node = gossip->members.nodes[i];
         if (!members_is_live(node) || node->heard)
             continue;
@@ -376,8 +376,12 @@ static void settle(struct gossip *gossip)
 static void reconsider(struct gossip *gossip)
 {
     size_t trusted = 0;
-    for (size_t i = 0; i < gossip->members.count; i++)
-        trusted += members_is_trusted(gossip->members.nodes[i]);
+    gossip->unheard_count = 0;
+    for (size_t i = 0; i < gossip->members.count; i++) {
+        const struct members_node *node = gossip->members.nodes[i];
+        trusted += members_is_trusted(node);
+        gossip->unheard_count += members_is_live(node) && !node->heard;
+    }
     size_t needed = suspicion_accusers_needed(trusted);
     if (needed == gossip->needed)
         return;

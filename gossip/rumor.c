@@ -146,11 +146,6 @@ void rumor_heard(struct rumors *rumors, uint8_t class, const struct hash *key)
     rumor_link(rumors, rumor);
 }
 
-bool rumor_is_flood(const struct rumors *rumors)
-{
-    return rumors->group_count[RUMOR_GROUP_NEWS] > RUMOR_FLOOD_COUNT;
-}
-
 void rumor_forget_news(struct rumors *rumors)
 {
     for (unsigned sends = 0; sends <= RUMOR_SENDS_MAX; sends++)
@@ -301,7 +296,7 @@ static void drop_told_enough(struct rumors *rumors, unsigned sends_needed)
 size_t rumor_pick(struct rumors *rumors, const struct rumor_plan *plan, rumor_put *put, void *context)
 {
     struct pick pick = {rumors, plan, put, context, plan->room_bytes, 0};
-    bool has_news = rumors->group_count[RUMOR_GROUP_NEWS] && !rumor_is_flood(rumors);
+    bool has_news = rumors->group_count[RUMOR_GROUP_NEWS] > 0;
     size_t reserve_bytes = has_news ? plan->room_bytes / 2 : 0;
     rumors->picks += !plan->is_continued;
     drop_told_enough(rumors, plan->sends_needed);

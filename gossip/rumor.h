@@ -74,7 +74,6 @@ void rumor_remove(struct rumors *rumors, uint8_t class, const struct hash *key);
 void rumor_remove_suspicions(struct rumors *rumors, const struct node_id *target);
 // Somebody told it to us: that counts as one time that it was told, for it is known already.
 void rumor_heard(struct rumors *rumors, uint8_t class, const struct hash *key);
-bool rumor_is_flood(const struct rumors *rumors); // then rumor_pick chooses no news
 void rumor_forget_news(struct rumors *rumors);
 void rumor_expire(struct rumors *rumors, uint64_t now_ms);
 struct rumor *rumor_find(const struct rumors *rumors, uint8_t class, const struct hash *key);

@@ -32,25 +32,27 @@ struct gossip {
     uint64_t pushed_ms;            // of the last push of urgent news
     uint64_t pushed_serial;        // urgent rumours up to here were pushed
     unsigned flood_rounds;         // left in which tables are compared instead of news told
+    size_t untold_count;           // news since the last round that was left to that
     bool has_more;                 // the last push did not get all out
     uint64_t contact_ms;           // of the next contact of a dead member and a seed
     struct address seeds[GOSSIP_SEED_COUNT_MAX];
     size_t seed_count;
     size_t seed_next;
 
-    uint64_t introducer_ms; // one of them is pinged then
-    size_t introducer_next;
-    uint64_t answered_ms; // when anybody first did since we started; 0: nobody has
-    size_t begun_count;   // members that began anew since we started
-    uint64_t begun_ms;    // when the last of them was heard of
-    uint64_t listed_ms;   // when somebody last vouched for one who was not heard
+    uint64_t introducer_ms;        // one of them is pinged then
+    struct node_id answered_first; // since we started; zero: nobody has
+    size_t admitted_count;         // nodes of the fleet, whether they ever spoke or not
+    size_t begun_count;            // members that began anew since we started
+    uint64_t begun_ms;             // when the last of them was heard of
+    uint64_t listed_ms;            // when somebody first told who is there; 0: nobody has
 
     uint64_t woke_ms; // when the last gap ended; 0: there was none
     bool is_settled;
-    uint64_t settle_ms;  // settled at this time at the latest
-    unsigned failures;   // probes in a row that failed, with no ack of anybody in between
-    size_t needed;       // accusers, as of the last look at all suspects
-    uint64_t considered; // changes of members, as of then
+    uint64_t settle_ms;   // settled at this time at the latest
+    unsigned failures;    // probes in a row that failed, with no ack of anybody in between
+    size_t needed;        // accusers, as of the last look at all suspects
+    size_t unheard_count; // members that live and are not heard, as of then
+    uint64_t considered;  // changes of members, as of then
 
     bool is_outdated;                               // the last one does not say all that is true now
     bool is_inexact;                                // the same, of what can wait

@@ -177,6 +177,12 @@ static struct buffer word_by(uint8_t signer_number, uint64_t incarnation)
     return envelope;
 }
 
+static bool hear_of(struct bytes envelope, const struct node_id *from)
+{
+    struct gossip_record record = {.from = *from, .vouched_ms = GOSSIP_NOT_VOUCHED};
+    return fleet_take_record(&room->fleet, envelope, &record);
+}
+
 static uint64_t incarnation_of(const struct node_id *id)
 {
     return gossip_find(room->fleet.gossip, id)->incarnation;
@@ -188,10 +194,10 @@ static void the_word_of_a_stranger_waits_and_a_forged_one_is_refused(void **stat
     const struct node_id other = support_room_meet(room, OTHER, NULL);
     struct buffer stranger = word_by(THIRD, 5), forged = word_by(OTHER, 5);
     forged.data[forged.size - 1] ^= 1;
-    assert_false(fleet_member_news(&room->fleet, buffer_view(&stranger), &other));
+    assert_false(hear_of(buffer_view(&stranger), &other));
     assert_int_equal(room->self.rejected, 0); // it may be a member we have not heard of
-    assert_true(fleet_member_news(&room->fleet, buffer_view(&forged), &other));
-    assert_true(fleet_member_news(&room->fleet, bytes_of_text("nonsense"), &other));
+    assert_true(hear_of(buffer_view(&forged), &other));
+    assert_true(hear_of(bytes_of_text("nonsense"), &other));
     assert_int_equal(room->self.rejected, 2);
     assert_int_equal(incarnation_of(&other), 1);
     buffer_deinit(&stranger);
@@ -203,11 +209,11 @@ static void what_is_known_or_older_costs_no_signature(void **state)
     (void)state;
     const struct node_id other = support_room_meet(room, OTHER, NULL);
     struct buffer newer = word_by(OTHER, 7), older = word_by(OTHER, 6);
-    assert_true(fleet_member_news(&room->fleet, buffer_view(&newer), &other));
+    assert_true(hear_of(buffer_view(&newer), &other));
     assert_int_equal(room->self.effort.signatures, 1);
     assert_int_equal(incarnation_of(&other), 7);
-    assert_true(fleet_member_news(&room->fleet, buffer_view(&newer), &other));
-    assert_true(fleet_member_news(&room->fleet, buffer_view(&older), &other));
+    assert_true(hear_of(buffer_view(&newer), &other));
+    assert_true(hear_of(buffer_view(&older), &other));
     assert_int_equal(room->self.effort.signatures, 1);
     assert_int_equal(incarnation_of(&other), 7);
     buffer_deinit(&newer);
@@ -220,7 +226,7 @@ static void whoever_was_expelled_has_no_word(void **state)
     const struct node_id other = support_room_meet(room, OTHER, NULL);
     struct buffer word = word_by(OTHER, 7);
     support_room_expel(room, OTHER);
-    assert_true(fleet_member_news(&room->fleet, buffer_view(&word), &other));
+    assert_true(hear_of(buffer_view(&word), &other));
     assert_int_equal(room->self.rejected, 1);
     assert_int_equal(incarnation_of(&other), 1);
     buffer_deinit(&word);

@@ -256,6 +256,26 @@ static void news_to_nobody_is_kept_a_while_and_no_longer(void **state)
     support_fleet_free(fleet);
 }
 
+static void a_flood_of_news_is_compared_and_not_told_one_by_one(void **state)
+{
+    (void)state;
+    struct support_fleet *fleet = formed(20, 5);
+    size_t reports = fleet->nodes[0].differs_count, delivered = 0;
+    for (uint32_t number = 0; number < 2 * RUMOR_FLOOD_COUNT; number++)
+        tell(fleet, number, 64);
+    support_fleet_run(fleet, 2000);
+    for (size_t i = 1; i < fleet->count; i++) {
+        delivered += fleet->nodes[i].news_count;
+        fleet->nodes[i].news_count = 0;
+    }
+    assert_in_range(delivered, 0, fleet->count); // the first, of which nobody knew what would follow
+    assert_true(fleet->nodes[0].differs_count >= reports + GOSSIP_FAN_OUT);
+    fleet->retells = true;
+    tell(fleet, 9999, 64);
+    assert_in_range(support_fleet_run_until(fleet, all_have_news, 1, 2000), 0, 1000);
+    support_fleet_free(fleet);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -270,6 +290,7 @@ int main(void)
         cmocka_unit_test(a_fork_of_the_authority_log_is_noticed_by_both),
         cmocka_unit_test(a_wrong_clock_shows_against_the_median),
         cmocka_unit_test(news_to_nobody_is_kept_a_while_and_no_longer),
+        cmocka_unit_test(a_flood_of_news_is_compared_and_not_told_one_by_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,7 @@
 #include "tests/unit/support_gossip.h"
 
 #include "gossip/introducer.h"
+#include "gossip/state.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -84,12 +85,47 @@ static void who_starts_alone_is_known_to_all_at_once(void **state)
     support_fleet_free(fleet);
 }
 
+static void who_died_of_silence_is_asked_when_a_list_names_it(void **state)
+{
+    (void)state;
+    struct support_fleet *fleet = formed(MANY, 6);
+    struct members_node *late = members_find(&fleet->nodes[0].gossip->members, &fleet->nodes[7].id);
+    const struct gossip_record listed = {.signer = late->id,
+                                         .envelope = buffer_view(&late->record),
+                                         .from = fleet->nodes[1].id,
+                                         .is_repair = true,
+                                         .vouched_ms = GOSSIP_NOT_VOUCHED};
+    members_move(&fleet->nodes[0].gossip->members, late, MEMBERS_DEAD, fleet->now_ms);
+    assert_true(gossip_holds(fleet->nodes[0].gossip, &listed));
+    support_fleet_settle(fleet, 0);
+    assert_in_range(support_fleet_run_until(fleet, support_all_count, 7, 5000), 0, 100);
+    support_fleet_free(fleet);
+}
+
+static void newcomers_that_start_at_once_stay_with_their_inviter(void **state)
+{
+    (void)state;
+    struct support_fleet *fleet = support_fleet_new(MANY, 7);
+    for (size_t i = 0; i < MANY; i++) {
+        support_fleet_start(fleet, i, i ? 0 : SUPPORT_NOBODY);
+        gossip_set_admitted(fleet->nodes[i].gossip, MANY);
+    }
+    uint64_t took_ms = support_fleet_run_until(fleet, support_all_count_all, 0, 5000);
+    printf("    %d for the first time: %llu ms, %zu packets\n", MANY, (unsigned long long)took_ms,
+           packets(fleet));
+    assert_in_range(took_ms, 1, 1500);
+    assert_in_range(packets(fleet), 1, (size_t)MANY * MANY / 2);
+    support_fleet_free(fleet);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(many_that_start_at_once_do_not_all_ask_all),
         cmocka_unit_test(introducers_that_stay_away_are_passed_over),
         cmocka_unit_test(who_starts_alone_is_known_to_all_at_once),
+        cmocka_unit_test(who_died_of_silence_is_asked_when_a_list_names_it),
+        cmocka_unit_test(newcomers_that_start_at_once_stay_with_their_inviter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

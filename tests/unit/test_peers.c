@@ -80,7 +80,7 @@ static void who_starts_asks_again_until_anybody_has_answered(void **state)
     send();
     (void)count_datagrams();
     for (int i = 0; i < 3; i++) {
-        support_room_pass(room, PEERS_ASK_AGAIN_MS);
+        support_room_pass(room, PEERS_ASK_AGAIN_MS + PEERS_ASK_MEMBER_MS);
         assert_true(peers_deadline_ms(&room->net) <= room->self.now_ms);
         peers_advance(&room->net);
         assert_int_equal(count_datagrams(), 1);

@@ -253,21 +253,17 @@ static void the_queue_is_bounded(void **state)
     rumor_deinit(&rumors);
 }
 
-static void a_flood_of_news_is_not_told_one_by_one(void **state)
+static void news_is_forgotten_without_the_members(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
     const uint8_t data[100] = {0};
     assert_int_equal(add(&rumors, RUMOR_ALIVE, 1, 100, 0), 0);
     for (uint16_t i = 0; i <= RUMOR_FLOOD_COUNT; i++) {
-        assert_false(rumor_is_flood(&rumors));
         struct rumor_words words = {.class = RUMOR_NEWS, .data = bytes_of(data, sizeof data)};
         memcpy(words.key.b, &i, sizeof i);
         assert_int_equal(rumor_add(&rumors, &words), 0);
     }
-    assert_true(rumor_is_flood(&rumors));
-    assert_int_equal(pick(&rumors, 9, 1000, 5).news_bytes, 0); // the members are told of
-    assert_int_equal(pick(&rumors, 9, 1000, 5).count, 1);
     rumor_forget_news(&rumors);
     assert_int_equal(rumors.count, 1);
     assert_int_equal(add(&rumors, RUMOR_NEWS, 2, 100, 0), 0); // and what comes then is told as ever
@@ -314,7 +310,7 @@ int main(void)
         cmocka_unit_test(what_nobody_can_be_told_expires),
         cmocka_unit_test(accusations_of_one_target_can_be_dropped),
         cmocka_unit_test(the_queue_is_bounded),
-        cmocka_unit_test(a_flood_of_news_is_not_told_one_by_one),
+        cmocka_unit_test(news_is_forgotten_without_the_members),
         cmocka_unit_test(every_rumour_is_sent_exactly_often_enough_in_any_mix),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -134,6 +134,40 @@ static void tables_that_differ_are_repaired_with_what_is_missing(void **state)
     support_room_deinit(&there);
 }
 
+static void of_members_only_those_are_told_that_the_asker_lacks(void **state)
+{
+    (void)state;
+    const struct node_id other = support_room_meet(room, OTHER, NULL);
+    struct buffer question = {0};
+    sync_repair(&room->net, &other, GOSSIP_MEMBERS);
+    sync_repair(&room->net, &other, GOSSIP_MEMBERS); // the first has not even left
+    assert_int_equal(support_room_count_said(room, &other, MESSAGE_RECONCILE), 1);
+    const struct bytes said = support_room_last_said(room, &other, MESSAGE_RECONCILE);
+    buffer_add(&question, said.data, said.size);
+    assert_true(sync_reconcile(&room->net, &other, buffer_view(&question))); // of one that knows the same
+    assert_int_equal(support_room_count_said(room, &other, MESSAGE_MEMBERS), 0);
+    const struct node_id third = support_room_meet(room, OTHER + 1, NULL);
+    buffer_add_u64(&question, 4711); // and of one more
+    assert_true(sync_reconcile(&room->net, &other, buffer_view(&question)));
+    assert_int_equal(support_room_last_said(room, &other, MESSAGE_MEMBERS).size,
+                     4 + gossip_find(room->fleet.gossip, &third)->record.size);
+    assert_int_equal(support_room_count_said(room, &other, MESSAGE_RECONCILE), 2);
+    assert_false(sync_reconcile(&room->net, &other, bytes_of(question.data, question.size - 1)));
+    buffer_deinit(&question);
+}
+
+static void who_is_sent_a_table_asks_nobody_else_for_it(void **state)
+{
+    (void)state;
+    const struct node_id other = support_room_meet(room, OTHER, NULL), feeder = {{1}};
+    sync_fed(&room->net, &feeder, false);
+    sync_repair(&room->net, &other, GOSSIP_TABLE);
+    assert_int_equal(support_room_count_said(room, &other, MESSAGE_RECONCILE), 0);
+    support_room_pass(room, SYNC_FED_MS);
+    sync_repair(&room->net, &other, GOSSIP_TABLE);
+    assert_int_not_equal(support_room_count_said(room, &other, MESSAGE_RECONCILE), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -143,6 +177,8 @@ int main(void)
         SUPPORT_ROOM_TEST(a_record_of_a_stranger_waits_and_its_sender_is_asked_once),
         SUPPORT_ROOM_TEST(who_sends_much_that_waits_pushes_out_its_own),
         SUPPORT_ROOM_TEST(tables_that_differ_are_repaired_with_what_is_missing),
+        SUPPORT_ROOM_TEST(of_members_only_those_are_told_that_the_asker_lacks),
+        SUPPORT_ROOM_TEST(who_is_sent_a_table_asks_nobody_else_for_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

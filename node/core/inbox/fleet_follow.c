@@ -128,6 +128,7 @@ static void follow_directory(struct core *core)
     if (!peers_follow(&core->net))
         return;
     core->fleet.has_changed = true;
+    gossip_set_admitted(core->fleet.gossip, core->net.peers.count + 1);
     expelled_follow(core);
 }
 

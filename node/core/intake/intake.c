@@ -232,8 +232,10 @@ static int retry(struct intake *intake, const struct sync_waiting *waiting)
 {
     struct bytes bytes = buffer_view(&waiting->envelope);
     struct intake_note note;
+    struct gossip_record record = {
+        .from = waiting->from, .is_repair = waiting->is_listed, .vouched_ms = GOSSIP_NOT_VOUCHED};
     if (sync_is_about_members(bytes))
-        return fleet_member_news(intake->fleet, bytes, &waiting->from) ? INTAKE_KNOWN : INTAKE_SIGNER_UNKNOWN;
+        return fleet_take_record(intake->fleet, bytes, &record) ? INTAKE_KNOWN : INTAKE_SIGNER_UNKNOWN;
     int outcome = intake_record(intake, bytes, INTAKE_PEER, &note);
     if (outcome == 0 && intake->self->is_loaded)
         fleet_spread(intake->fleet, &note.id, bytes, &waiting->from);

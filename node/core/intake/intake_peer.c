@@ -80,8 +80,11 @@ bool intake_peer_list(struct intake *intake, const struct node_id *from, struct 
     struct arena arena = {0};
     struct message_list list;
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
+    size_t before = intake->self->table.records.count;
     for (size_t i = 0; is_well_formed && i < list.count; i++)
         has_new |= take(intake, from, list.items[i], is_news) == 0;
+    if (intake->self->table.records.count >= before + SYNC_BULK_COUNT)
+        sync_fed(intake->net, from, is_news);
     if (has_new)
         follow(intake);
     arena_deinit(&arena);

@@ -127,8 +127,6 @@ void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes 
 // sent it and what that one vouches for. False: its signer is not a member here yet; it may be tried again
 // later.
 bool fleet_take_record(struct fleet *fleet, struct bytes bytes, struct gossip_record *record);
-// The same, of news that had to wait.
-bool fleet_member_news(struct fleet *fleet, struct bytes envelope, const struct node_id *from);
 // A datagram to there could not leave: who lives there is asked for through others at once.
 void fleet_unsent(struct fleet *fleet, const struct address *to);
 

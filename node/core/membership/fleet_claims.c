@@ -90,12 +90,6 @@ bool fleet_take_record(struct fleet *fleet, struct bytes bytes, struct gossip_re
     return true;
 }
 
-bool fleet_member_news(struct fleet *fleet, struct bytes envelope, const struct node_id *from)
-{
-    struct gossip_record record = {.from = *from, .vouched_ms = GOSSIP_NOT_VOUCHED};
-    return fleet_take_record(fleet, envelope, &record);
-}
-
 void fleet_load_member(struct fleet *fleet, struct bytes envelope)
 {
     struct buffer *kept = APPEND(fleet->stored, fleet->stored_count, fleet->stored_capacity);

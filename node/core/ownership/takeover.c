@@ -251,12 +251,19 @@ static void look_at_waiting(struct takeovers *takeovers)
         takeover_answer_waiting(takeovers, all);
 }
 
+// For more jobs to ask about; and while thousands go round, for the others to have them.
+static bool may_wait(const struct takeovers *takeovers)
+{
+    if (gossip_is_flooded(takeovers->fleet->gossip))
+        return takeovers->self->now_ms < takeovers->flush_ms + TAKEOVER_AGAIN_MS;
+    return owner_has_work(takeovers->jobs) && takeovers->self->now_ms < takeovers->flush_ms;
+}
+
 void takeover_flush(struct takeovers *takeovers)
 {
     if (takeovers->waiting_count)
         look_at_waiting(takeovers);
-    bool may_wait = owner_has_work(takeovers->jobs) && takeovers->self->now_ms < takeovers->flush_ms;
-    if (!takeovers->unsent_count || may_wait)
+    if (!takeovers->unsent_count || may_wait(takeovers))
         return;
     for (size_t i = 0; i < takeovers->unsent_count; i++) {
         struct job *job = takeovers->jobs->by_index[takeovers->unsent[i]];

@@ -1,6 +1,7 @@
 #include "node/core/transport/discovery.h"
 
 #include "gossip/gossip.h"
+#include "gossip/introducer.h"
 #include "gossip/members.h"
 #include "gossip/random.h"
 #include "node/core/membership/fleet.h"
@@ -41,6 +42,8 @@ void discovery_start(struct net *net)
     beacon_key(&net->self->fleet, net->discovery.key);
     net->discovery.due_ms = UINT64_MAX;
     discovery_call_soon(net);
+    // Hundreds that start together are slow to answer, and each beacon is answered by all who hear it.
+    net->discovery.due_ms += introducer_left_ms(net->fleet->gossip) / 2;
 }
 
 void discovery_lost(struct net *net)

@@ -43,6 +43,7 @@ struct link {
     size_t unread_size;      // written since all of it had gone out, as far as we were told
     struct buffer requests;  // {type u8, size u32, body}*: see inbox/request_queue.h
     struct buffer waiting;   // {type u8, size u32, body}*: until open
+    unsigned topics;         // a bit for each that sync.c has asked about
     struct link *next_over;
 };
 

@@ -17,6 +17,7 @@ struct net;
 enum {
     PEERS_WAITING_COUNT_MAX = 8,   // packets for a peer whose session is being asked for
     PEERS_ASK_AGAIN_MS = 250,      // between two questions to one peer
+    PEERS_ASK_MEMBER_MS = 2,       // at a start more for each member: all of them may be asking the same one
     PEERS_FOUND_COUNT_MAX = 8,     // such questions to one that was found
     PEERS_FIRST_MS = 10000,        // from the start on: so long the first answer is sought
     PEERS_INTRODUCE_MS = 5000,     // between two streams to a peer that seems not to know our keys

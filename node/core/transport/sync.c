@@ -22,11 +22,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-// SYNC_MEMBERS is a question without more: tell me of all members.
-enum sync_topic { SYNC_TABLE = 1, SYNC_DIRECTORY, SYNC_MEMBERS, SYNC_EVENTS };
+// The two of members are questions: {mark u64}* of those that the asker need not be told of. The second one
+// is asked in return.
+enum sync_topic { SYNC_TABLE = 1, SYNC_DIRECTORY, SYNC_MEMBERS, SYNC_EVENTS, SYNC_MEMBERS_TOO };
 
 enum {
-    SYNC_BATCH_BYTES = 48 * 1024,           // of records in one message
+    SYNC_BATCH_BYTES = 8 * 1024, // of records in one message: its signatures are verified in one step
+    SYNC_MARKS_BYTES = 60 * 1024,
     SYNC_NOT_HEARD = 0xffff,                // in MESSAGE_MEMBERS
     SYNC_UNREAD_SIZE_MAX = 2 * 1024 * 1024, // beyond it the next repair goes on: more would break the stream
     SYNC_WAITING_OF_SENDER = SYNC_WAITING_COUNT_MAX / 8,
@@ -96,26 +98,85 @@ static void send_step(struct net *net, const struct node_id *to, const struct bu
     links_send(net, to, MESSAGE_RECONCILE, buffer_view(body));
 }
 
+void sync_fed(struct net *net, const struct node_id *from, bool is_news)
+{
+    net->sync.feeder = *from;
+    net->sync.fed_ms = net->self->now_ms + SYNC_FED_MS;
+    if (is_news)
+        gossip_flood(net->fleet->gossip);
+}
+
+static bool is_fed(const struct net *net)
+{
+    return net->self->now_ms < net->sync.fed_ms;
+}
+
+// A question that still waits for its link would be answered twice.
+static bool is_asked(const struct net *net, const struct node_id *node, enum sync_topic topic)
+{
+    const struct link *link = links_find_node(net, node);
+    return link && !link->is_open && link->topics & 1u << topic;
+}
+
+// Frees the body.
+static void send_question(struct net *net, const struct node_id *node, struct buffer *body)
+{
+    send_step(net, node, body);
+    struct link *link = links_find_node(net, node);
+    if (link)
+        link->topics |= 1u << body->data[0];
+    buffer_deinit(body);
+}
+
 static void start(struct net *net, const struct node_id *node, enum sync_topic topic)
 {
     struct buffer body = {0};
+    if (is_asked(net, node, topic))
+        return;
     struct reconcile_view view = view_of(net, topic);
     buffer_add_u8(&body, (uint8_t)topic);
     reconcile_start(&view, random_u64(&net->self->random), &body);
-    send_step(net, node, &body);
-    buffer_deinit(&body);
-}
-
-static void ask_members(struct net *net, const struct node_id *node)
-{
-    const uint8_t topic = SYNC_MEMBERS;
-    links_send(net, node, MESSAGE_RECONCILE, bytes_of(&topic, sizeof topic));
+    send_question(net, node, &body);
 }
 
 // Who left is told of as well: nobody else could tell a newcomer. Of the dead each node judges for itself.
 static bool is_told(const struct members_node *member)
 {
     return member->record.size && (members_is_live(member) || member->state == MEMBERS_LEFT);
+}
+
+// Stands for a member's word: the beginning of its signature.
+static uint64_t mark_of(const struct members_node *member)
+{
+    struct reader reader;
+    reader_init(&reader, buffer_view(&member->record));
+    (void)reader_bytes(&reader, ENVELOPE_SIGNATURE_OFFSET);
+    return reader_u64(&reader);
+}
+
+// Of one that is not heard others may know an ack; who tells of one that is accused is told of that.
+static bool is_settled(const struct members_node *member)
+{
+    return is_told(member) && (members_is_trusted(member) || member->state == MEMBERS_LEFT);
+}
+
+static void ask_members(struct net *net, const struct node_id *node, enum sync_topic topic)
+{
+    const struct members *members = gossip_members(net->fleet->gossip);
+    struct buffer body = {0};
+    if (is_asked(net, node, topic))
+        return;
+    buffer_add_u8(&body, (uint8_t)topic);
+    for (size_t i = 0; i < members->count && body.size < SYNC_MARKS_BYTES; i++)
+        if (is_settled(members->nodes[i]))
+            buffer_add_u64(&body, mark_of(members->nodes[i]));
+    send_question(net, node, &body);
+}
+
+static int compare_marks(const void *left, const void *right)
+{
+    const uint64_t *a = left, *b = right;
+    return (*a > *b) - (*a < *b);
 }
 
 static void flush_members(struct net *net, const struct node_id *to, struct buffer *body)
@@ -128,13 +189,18 @@ static void flush_members(struct net *net, const struct node_id *to, struct buff
 }
 
 // With each goes when it was heard last: then who asks need not ask all of them whether they are there.
-static void send_members(struct net *net, const struct node_id *to)
+// Returns how many of the marks are settled here too.
+static size_t send_members(struct net *net, const struct node_id *to, const uint64_t *marks, size_t count)
 {
+    size_t shared_count = 0;
     const struct members *members = gossip_members(net->fleet->gossip);
     struct buffer body = {0};
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *member = members->nodes[i];
-        if (!is_told(member))
+        const uint64_t mark = mark_of(member);
+        bool is_marked = bsearch(&mark, marks, count, sizeof mark, compare_marks) != NULL;
+        shared_count += is_marked && is_settled(member);
+        if (is_marked || !is_told(member))
             continue;
         if (body.size + member->record.size > SYNC_BATCH_BYTES)
             flush_members(net, to, &body);
@@ -144,6 +210,23 @@ static void send_members(struct net *net, const struct node_id *to)
         buffer_add(&body, member->record.data, member->record.size);
     }
     flush_members(net, to, &body);
+    return shared_count;
+}
+
+static bool answer_members(struct net *net, const struct node_id *from, enum sync_topic topic,
+                           struct reader *reader)
+{
+    size_t count = reader->rest.size / sizeof(uint64_t);
+    if (reader->rest.size % sizeof(uint64_t))
+        return false;
+    uint64_t *marks = base_alloc(count + 1, sizeof *marks);
+    for (size_t i = 0; i < count; i++)
+        marks[i] = reader_u64(reader);
+    qsort(marks, count, sizeof *marks, compare_marks);
+    if (send_members(net, from, marks, count) < count && topic == SYNC_MEMBERS)
+        ask_members(net, from, SYNC_MEMBERS_TOO);
+    free(marks);
+    return true;
 }
 
 bool sync_members(struct net *net, const struct node_id *from, struct bytes body)
@@ -173,11 +256,11 @@ void sync_repair(struct net *net, const struct node_id *node, enum gossip_what w
 {
     switch (what) {
     case GOSSIP_MEMBERS:
-        start(net, node, SYNC_DIRECTORY);
-        send_members(net, node);
-        ask_members(net, node);
+        ask_members(net, node, SYNC_MEMBERS);
         return;
     case GOSSIP_TABLE:
+        if (is_fed(net))
+            return;
         start(net, node, SYNC_DIRECTORY);
         start(net, node, SYNC_TABLE);
         start(net, node, SYNC_EVENTS);
@@ -193,7 +276,7 @@ void sync_repair(struct net *net, const struct node_id *node, enum gossip_what w
 void sync_met_first(struct net *net, const struct node_id *node)
 {
     start(net, node, SYNC_DIRECTORY);
-    ask_members(net, node);
+    ask_members(net, node, SYNC_MEMBERS);
 }
 
 bool sync_authority_asked(struct net *net, const struct node_id *from, struct bytes body)
@@ -220,12 +303,12 @@ bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes bo
     struct reconcile_lacks lacks = {0};
     reader_init(&reader, body);
     uint8_t topic = reader_u8(&reader);
-    if (topic == SYNC_MEMBERS && reader_is_done(&reader)) {
-        send_members(net, from);
-        return true;
-    }
+    if (topic == SYNC_MEMBERS || topic == SYNC_MEMBERS_TOO)
+        return answer_members(net, from, (enum sync_topic)topic, &reader);
     if (reader.failed || (topic != SYNC_TABLE && topic != SYNC_DIRECTORY && topic != SYNC_EVENTS))
         return false;
+    if (topic == SYNC_TABLE && is_fed(net) && !node_id_equal(from, &net->sync.feeder))
+        return true;
     struct reconcile_view view = view_of(net, (enum sync_topic)topic);
     buffer_add_u8(&answer, topic);
     int outcome = reconcile_answer(&view, reader.rest, &answer, &lacks);
@@ -326,7 +409,7 @@ void sync_forget(struct net *net, const struct node_id *from)
             sync_drop_waiting(&net->sync, i);
 }
 
-void sync_wait(struct net *net, const struct node_id *from, struct bytes envelope)
+static void keep_waiting(struct net *net, const struct node_id *from, struct bytes envelope, bool is_listed)
 {
     struct sync *sync = &net->sync;
     if (sync->is_retrying || is_waiting(sync, envelope))
@@ -334,9 +417,14 @@ void sync_wait(struct net *net, const struct node_id *from, struct bytes envelop
     if (sync->waiting_count == SYNC_WAITING_COUNT_MAX)
         make_room(sync, from);
     struct sync_waiting *kept = APPEND(sync->waiting, sync->waiting_count, sync->waiting_capacity);
-    *kept = (struct sync_waiting){.from = *from};
+    *kept = (struct sync_waiting){.from = *from, .is_listed = is_listed};
     buffer_add(&kept->envelope, envelope.data, envelope.size);
     ask_what_is_missing(net, kept);
+}
+
+void sync_wait(struct net *net, const struct node_id *from, struct bytes envelope)
+{
+    keep_waiting(net, from, envelope, false);
 }
 
 void sync_member_record(struct net *net, struct bytes envelope, const struct node_id *from,
@@ -346,5 +434,5 @@ void sync_member_record(struct net *net, struct bytes envelope, const struct nod
     if (from)
         record.from = *from;
     if (!fleet_take_record(net->fleet, envelope, &record) && from)
-        sync_wait(net, from, envelope);
+        keep_waiting(net, from, envelope, true);
 }

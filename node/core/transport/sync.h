@@ -16,18 +16,23 @@ struct net;
 enum {
     SYNC_WAITING_COUNT_MAX = 512, // records of unknown signers that wait for authority or admissions
     SYNC_ASK_AGAIN_MS = 1000,     // between two questions to one sender
+    SYNC_BULK_COUNT = 16,         // new records of the table in one message: more are on their way,
+    SYNC_FED_MS = 150,            // and for so long nobody else is to send the same
 };
 
 struct sync_waiting {
     struct node_id from;
     struct buffer envelope; // owned
     uint64_t asked_ms;      // when its sender was asked for what it rests on; 0: it was not
+    bool is_listed;         // one of a list of members: no news to be told on
 };
 
 struct sync {
     struct sync_waiting *waiting; // owned
     size_t waiting_count, waiting_capacity;
     bool is_retrying;      // what waits is being tried again: nothing may be added
+    struct node_id feeder; // sends the table in bulk,
+    uint64_t fed_ms;       // until then
     uint64_t repair_bytes; // sent since start
 };
 
@@ -37,6 +42,8 @@ void sync_deinit(struct sync *sync);
 void sync_repair(struct net *net, const struct node_id *node, enum gossip_what what);
 // The first node that answered since the start: it is asked for what went round before.
 void sync_met_first(struct net *net, const struct node_id *node);
+// It has sent SYNC_BULK_COUNT new records at once. `is_news`: others may lack them too.
+void sync_fed(struct net *net, const struct node_id *from, bool is_news);
 // Asks for what its authority log has beyond ours.
 void sync_ask_authority(struct net *net, const struct node_id *node);
 // A record is announced that was too large for a rumour: fetch it if it is not here.
