@@ -195,8 +195,8 @@ static struct address former_place(const struct members_node *node, const struct
 static void hear_teller(struct gossip *gossip, struct members_node *node, const struct gossip_record *record)
 {
     bool is_listed = record->is_repair && !node_id_is_zero(&record->from);
-    if (is_listed && !gossip->listed_ms)
-        gossip->listed_ms = gossip->now_ms;
+    if (is_listed)
+        introducer_listed(gossip, &record->from);
     if (record->vouched_ms != GOSSIP_NOT_VOUCHED)
         judge_vouched(gossip, node, &record->from, record->vouched_ms);
     if (is_listed && node->state == MEMBERS_DEAD) // for the teller it lives; its turn may be minutes away

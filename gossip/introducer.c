@@ -8,12 +8,6 @@ static size_t fleet_count(const struct gossip *gossip)
     return MAX_OF(gossip->members.count, gossip->admitted_count);
 }
 
-// At its first start a node knows of most others only that they were let in.
-static bool lacks_some(const struct gossip *gossip)
-{
-    return gossip->members.count < gossip->admitted_count;
-}
-
 // Its part of a time that is meant for INTRODUCER_MEMBER_MAX members.
 static uint64_t share_ms(const struct gossip *gossip, uint64_t ms)
 {
@@ -46,7 +40,8 @@ bool introducer_is_rush(const struct gossip *gossip)
 uint64_t introducer_left_ms(const struct gossip *gossip)
 {
     uint64_t end_ms = rush_end_ms(gossip);
-    bool has_met_all = gossip->is_settled && !gossip->unheard_count && !lacks_some(gossip);
+    bool has_met_all =
+        gossip->is_settled && !gossip->unheard_count && gossip->members.count >= gossip->admitted_count;
     return has_met_all || !introducer_is_rush(gossip) ? 0 : MAX_OF(end_ms, gossip->now_ms) - gossip->now_ms;
 }
 
@@ -81,13 +76,15 @@ struct members_node *introducer_at(const struct gossip *gossip, size_t number)
     size_t count = ring_count(gossip), own = ring_place(gossip, count);
     const uint8_t *id = gossip->members.self.b;
     size_t place = own < count ? own + 1 : (size_t)id[1] << 8 | id[2];
-    struct members_node *first = members_find(&gossip->members, &gossip->answered_first);
+    struct members_node *inviter = members_find(&gossip->members, &gossip->inviter);
     struct members_node *nearest = find_live(gossip, place % count);
     // Newcomers all come to their inviter, so it knows first; who the introducers are they cannot tell yet.
-    bool is_early = 2 * gossip->members.count < gossip->admitted_count;
-    bool stays = own < count ? number == INTRODUCER_COUNT - 1 : fleet_count(gossip) <= INTRODUCER_GUEST_MAX;
-    if (lacks_some(gossip) && first && members_is_trusted(first) && (is_early || stays))
-        return first;
+    bool is_early =
+        2 * gossip->members.count < gossip->admitted_count || !gossip_was_equal(gossip, GOSSIP_TABLE);
+    bool stays = own < count ? number == INTRODUCER_COUNT - 1
+                             : fleet_count(gossip) <= INTRODUCER_GUEST_MAX || !members_is_trusted(nearest);
+    if (inviter && members_is_trusted(inviter) && (is_early || stays))
+        return inviter;
     if (own == count && members_is_trusted(nearest))
         return nearest;
     return find_live(gossip, (place + number) % count);
@@ -101,22 +98,37 @@ bool introducer_is(const struct gossip *gossip, const struct members_node *node)
     return false;
 }
 
-uint64_t introducer_again_ms(const struct gossip *gossip)
+void introducer_listed(struct gossip *gossip, const struct node_id *teller)
 {
-    return share_ms(gossip, INTRODUCER_AGAIN_MS);
+    if (gossip->listed_ms)
+        return;
+    gossip->listed_ms = gossip->now_ms;
+    if (gossip->members.count < INTRODUCER_FLEET_MIN)
+        gossip->inviter = *teller;
+}
+
+// Whoever is asked by a hundred loses datagrams: the question for its list does not wait for an ack.
+static void ask(struct gossip *gossip, struct members_node *node)
+{
+    bool is_fresh = node->answered && gossip->now_ms < node->heard_ms + 2 * gossip->interval_ms;
+    if (!is_fresh || !gossip_was_equal(gossip, GOSSIP_TABLE))
+        judge_check(gossip, node, NULL);
+    if (members_is_trusted(node) && !members_is_self(&gossip->members, node))
+        outputs_add(&gossip->outbox, &(struct gossip_output){
+                                         .kind = GOSSIP_DIFFERS, .node = node->id, .what = GOSSIP_MEMBERS});
 }
 
 void introducer_tick(struct gossip *gossip)
 {
     if (gossip->now_ms < gossip->introducer_ms || !introducer_left_ms(gossip))
         return;
-    gossip->introducer_ms = gossip->now_ms + introducer_again_ms(gossip);
+    gossip->introducer_ms = gossip->now_ms + share_ms(gossip, INTRODUCER_AGAIN_MS);
     if (have_many_begun(gossip))
         probe_lag(&gossip->probe, share_ms(gossip, INTRODUCER_LAG_MS), gossip->now_ms);
     size_t count = ring_count(gossip);
     bool is_patient = ring_place(gossip, count) == count && !introducer_at(gossip, 0)->unanswered;
     for (size_t i = 0; i < (is_patient ? 1 : INTRODUCER_COUNT); i++)
-        judge_check(gossip, introducer_at(gossip, i), NULL);
+        ask(gossip, introducer_at(gossip, i));
 }
 
 uint64_t introducer_deadline_ms(const struct gossip *gossip)

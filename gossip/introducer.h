@@ -28,7 +28,7 @@ enum {
     // Where so many start or more; of the times below fewer take their part.
     INTRODUCER_MEMBER_MAX = 200,
     INTRODUCER_WHILE_MS = 2000, // the others are left alone after the first list, and after the quiet
-    INTRODUCER_AGAIN_MS = 400,  // between two pings to introducers, to hear of whoever came later
+    INTRODUCER_AGAIN_MS = 400,  // between two questions to introducers, to hear of whoever came later
     INTRODUCER_LAG_MS = 200,    // all count as so late (gossip/probe.h): each has all others to verify
 };
 
@@ -41,7 +41,7 @@ uint64_t introducer_left_ms(const struct gossip *gossip);
 // id tells. Several may be the same one, or this node itself.
 struct members_node *introducer_at(const struct gossip *gossip, size_t number);
 bool introducer_is(const struct gossip *gossip, const struct members_node *node);
-uint64_t introducer_again_ms(const struct gossip *gossip);
+void introducer_listed(struct gossip *gossip, const struct node_id *teller); // it tells who is there
 void introducer_tick(struct gossip *gossip);
 uint64_t introducer_deadline_ms(const struct gossip *gossip);
 

@@ -119,8 +119,6 @@ static void note_size(struct gossip *gossip, struct members_node *node, const st
 void judge_acked(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
 {
     gossip->failures = 0;
-    if (node_id_is_zero(&gossip->answered_first))
-        gossip->answered_first = node->id;
     node->attempts = 0;
     node->is_behind = false;
     roundtrip_add(&node->roundtrip, gossip->now_ms - ack->sent_ms);

@@ -43,8 +43,7 @@ static void mismatch_report(struct gossip *gossip, const struct node_id *peer, e
         return;
     bool is_starting = gossip->now_ms - gossip->started_ms < GOSSIP_STARTING_MS; // each helps a little
     uint64_t backoff_ms = is_starting ? 0 : 2 * mismatch->kinds[what].backoff_ms;
-    backoff_ms = MAX_OF(backoff_ms, introducer_left_ms(gossip) ? introducer_again_ms(gossip)
-                                                               : (uint64_t)MISMATCH_BACKOFF_MS_MIN);
+    backoff_ms = MAX_OF(backoff_ms, (uint64_t)MISMATCH_BACKOFF_MS_MIN);
     backoff_ms = MIN_OF(backoff_ms, (uint64_t)MISMATCH_BACKOFF_MS_MAX);
     mismatch->kinds[what].backoff_ms = backoff_ms;
     mismatch->kinds[what].next_ms = gossip->now_ms + backoff_ms;
@@ -72,14 +71,7 @@ void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const s
     struct mismatch *mismatch = &gossip->mismatch;
     struct packet_summary ours = courier_summary(gossip);
     bool any = false, lasted = false;
-    // Not all were heard yet: one of the introducers may have heard more than it had when it was asked last.
-    bool is_awaited =
-        introducer_left_ms(gossip) && introducer_is(gossip, members_find(&gossip->members, peer));
     for (enum gossip_what what = 0; what < GOSSIP_WHAT_COUNT; what++) {
-        if (is_awaited && what == GOSSIP_MEMBERS) {
-            mismatch_report(gossip, peer, what);
-            continue;
-        }
         if (!theirs || !is_different(what, &ours, theirs)) {
             mismatch_equal(gossip, what);
             continue;

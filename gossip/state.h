@@ -39,12 +39,12 @@ struct gossip {
     size_t seed_count;
     size_t seed_next;
 
-    uint64_t introducer_ms;        // one of them is pinged then
-    struct node_id answered_first; // since we started; zero: nobody has
-    size_t admitted_count;         // nodes of the fleet, whether they ever spoke or not
-    size_t begun_count;            // members that began anew since we started
-    uint64_t begun_ms;             // when the last of them was heard of
-    uint64_t listed_ms;            // when somebody first told who is there; 0: nobody has
+    uint64_t introducer_ms; // one of them is pinged then
+    struct node_id inviter; // told who is there when hardly anybody was known here; zero: nobody did
+    size_t admitted_count;  // nodes of the fleet, whether they ever spoke or not
+    size_t begun_count;     // members that began anew since we started
+    uint64_t begun_ms;      // when the last of them was heard of
+    uint64_t listed_ms;     // when somebody first told who is there; 0: nobody has
 
     uint64_t woke_ms; // when the last gap ended; 0: there was none
     bool is_settled;

@@ -65,11 +65,14 @@ int udp_bind(struct udp *udp, const struct address *address)
     result = uv_udp_bind(&socket->handle, (const struct sockaddr *)&system,
                          address->ip_size == 16 ? UV_UDP_IPV6ONLY : 0);
     socket->is_closed = result != 0;
-    if (socket->is_closed)
+    if (socket->is_closed) {
         uv_close((uv_handle_t *)&socket->handle, NULL);
-    else
-        allow_pieces(socket);
-    return result;
+        return result;
+    }
+    int room_bytes = 512 * 1024; // a whole fleet that starts may ask one node; the usual room is for some 250
+    (void)uv_recv_buffer_size((uv_handle_t *)&socket->handle, &room_bytes);
+    allow_pieces(socket);
+    return 0;
 }
 
 static void give_memory(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)

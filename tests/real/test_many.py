@@ -8,6 +8,7 @@ import time
 import control
 import fleet
 import processes
+import serf
 import story
 
 
@@ -53,6 +54,9 @@ class Many(story.Story):
 
     def test_machines(self):
         self.see_each_other(fleet.count(8, 100), "<= 3 of 100")
+        if fleet.count(0, 1) and serf.PROGRAM:
+            took_s = serf.seconds_to_meet([node.address for node in self.fleet.nodes.values()])
+            self.report("as many of serf see each other", round(took_s, 1), "s", ">= 2 x ours")
 
     def test_more_machines(self):
         if fleet.count(0, 1):

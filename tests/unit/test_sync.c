@@ -145,7 +145,7 @@ static void of_members_only_those_are_told_that_the_asker_lacks(void **state)
     const struct bytes said = support_room_last_said(room, &other, MESSAGE_RECONCILE);
     buffer_add(&question, said.data, said.size);
     assert_true(sync_reconcile(&room->net, &other, buffer_view(&question))); // of one that knows the same
-    assert_int_equal(support_room_count_said(room, &other, MESSAGE_MEMBERS), 0);
+    assert_int_equal(support_room_last_said(room, &other, MESSAGE_MEMBERS).size, 0);
     const struct node_id third = support_room_meet(room, OTHER + 1, NULL);
     buffer_add_u64(&question, 4711); // and of one more
     assert_true(sync_reconcile(&room->net, &other, buffer_view(&question)));

@@ -44,6 +44,7 @@ struct link {
     struct buffer requests;  // {type u8, size u32, body}*: see inbox/request_queue.h
     struct buffer waiting;   // {type u8, size u32, body}*: until open
     unsigned topics;         // a bit for each that sync.c has asked about
+    uint64_t asked_ms;       // when it last did about members
     struct link *next_over;
 };
 

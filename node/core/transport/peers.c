@@ -238,7 +238,10 @@ void peers_advance(struct net *net)
         follow_up(net);
     if (net->self->now_ms < again_ms(net))
         return;
-    peers->again_ms = net->self->now_ms + PEERS_ASK_AGAIN_MS + PEERS_ASK_MEMBER_MS * peers->count;
+    uint64_t backoff_ms =
+        (net->self->now_ms + PEERS_FIRST_MS - peers->first_ms) / 2; // of the time since the start
+    peers->again_ms =
+        net->self->now_ms + MAX_OF(backoff_ms, PEERS_ASK_AGAIN_MS + PEERS_ASK_MEMBER_MS * peers->count);
     for (size_t i = 0; i < peers->count; i++)
         if (peers->items[i]->waiting_count)
             ask(net, peers->items[i], &peers->items[i]->address);

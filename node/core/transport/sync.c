@@ -111,11 +111,14 @@ static bool is_fed(const struct net *net)
     return net->self->now_ms < net->sync.fed_ms;
 }
 
-// A question that still waits for its link would be answered twice.
+// A question that still waits, for its link or for the list that always answers it, would be answered twice.
 static bool is_asked(const struct net *net, const struct node_id *node, enum sync_topic topic)
 {
     const struct link *link = links_find_node(net, node);
-    return link && !link->is_open && link->topics & 1u << topic;
+    if (!link || !(link->topics & 1u << topic))
+        return false;
+    return !link->is_open ||
+           (topic == SYNC_MEMBERS && net->self->now_ms < link->asked_ms + SYNC_ASK_AGAIN_MS);
 }
 
 // Frees the body.
@@ -125,6 +128,8 @@ static void send_question(struct net *net, const struct node_id *node, struct bu
     struct link *link = links_find_node(net, node);
     if (link)
         link->topics |= 1u << body->data[0];
+    if (link && body->data[0] == SYNC_MEMBERS)
+        link->asked_ms = net->self->now_ms;
     buffer_deinit(body);
 }
 
@@ -181,10 +186,10 @@ static int compare_marks(const void *left, const void *right)
 
 static void flush_members(struct net *net, const struct node_id *to, struct buffer *body)
 {
-    if (body->size && links_unread_size(net, to) < SYNC_UNREAD_SIZE_MAX) {
-        net->sync.repair_bytes += body->size;
-        links_send(net, to, MESSAGE_MEMBERS, buffer_view(body));
-    }
+    if (links_unread_size(net, to) >= SYNC_UNREAD_SIZE_MAX)
+        buffer_clear(body);
+    net->sync.repair_bytes += body->size;
+    links_send(net, to, MESSAGE_MEMBERS, buffer_view(body));
     buffer_deinit(body);
 }
 
@@ -195,8 +200,11 @@ static size_t send_members(struct net *net, const struct node_id *to, const uint
     size_t shared_count = 0;
     const struct members *members = gossip_members(net->fleet->gossip);
     struct buffer body = {0};
+    size_t own = 0; // comes first: the word of a process that is not known vouches for nobody
+    while (!members_is_self(members, members->nodes[own]))
+        own++;
     for (size_t i = 0; i < members->count; i++) {
-        const struct members_node *member = members->nodes[i];
+        const struct members_node *member = members->nodes[(own + i) % members->count];
         const uint64_t mark = mark_of(member);
         bool is_marked = bsearch(&mark, marks, count, sizeof mark, compare_marks) != NULL;
         shared_count += is_marked && is_settled(member);
@@ -232,6 +240,9 @@ static bool answer_members(struct net *net, const struct node_id *from, enum syn
 bool sync_members(struct net *net, const struct node_id *from, struct bytes body)
 {
     struct reader reader;
+    for (size_t i = 0; i < net->links.count; i++)
+        if (node_id_equal(&net->links.items[i]->node, from))
+            net->links.items[i]->topics &= ~(1u << SYNC_MEMBERS);
     reader_init(&reader, body);
     while (reader.rest.size && !reader.failed) {
         size_t size = reader_u16(&reader);

@@ -1,0 +1,55 @@
+# serf.py - how long as many agents of serf (Debian's package) take to see each other: what test_many.py compares with.
+import os
+import shutil
+import socket
+import subprocess
+import time
+
+import fleet
+import processes
+
+PROGRAM = shutil.which("serf")  # None: it is not installed
+GOSSIP_PORT, RPC_PORT = 7946, 7373
+
+
+def text(word):
+    return bytes([0xa0 + len(word)]) + word
+
+
+def request(command, number):
+    """In MessagePack; its command line would cost more than its agents."""
+    return b"\x82" + text(b"Command") + text(command) + text(b"Seq") + bytes([number])
+
+
+def count_alive(address):
+    try:
+        with socket.create_connection((address, RPC_PORT), 10) as rpc:
+            rpc.sendall(request(b"handshake", 1) + b"\x81" + text(b"Version") + b"\x01" + request(b"members", 2))
+            rpc.shutdown(socket.SHUT_WR)
+            return b"".join(iter(lambda: rpc.recv(65536), b"")).count(text(b"Status") + text(b"alive"))
+    except OSError:
+        return 0
+
+
+def start(address, seed, gate):
+    """It tries the seed as often as serf allows."""
+    command = [PROGRAM, "agent", f"-node={address}", f"-bind={address}:{GOSSIP_PORT}", f"-rpc-addr={address}:{RPC_PORT}",
+               f"-retry-join={seed}:{GOSSIP_PORT}", "-retry-interval=1s", "-log-level=err"]
+    return subprocess.Popen(["/bin/sh", "-c", 'read -r _; exec "$@" </dev/null', "sh", *command], stdin=gate,
+                            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, preexec_fn=processes.die_with_the_test)
+
+
+def seconds_to_meet(addresses):
+    gate, opener = os.pipe()
+    agents = [start(address, addresses[0], gate) for address in addresses]
+    os.close(gate)
+    os.close(opener)
+    begun = time.monotonic()
+    try:
+        for address in addresses:
+            fleet.wait_until(lambda address=address: count_alive(address) == len(addresses), 300, "serf sees all")
+        return time.monotonic() - begun
+    finally:
+        for agent in agents:
+            agent.kill()
+            agent.wait()
