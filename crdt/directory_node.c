@@ -123,7 +123,7 @@ static void take_node_records(struct directory_node *node, const struct authorit
     struct labels before = node->labels;
     bool has_before = has_labels;
     uint64_t serial = 0;
-    node->is_expelled = false;
+    node->is_expelled = node->is_purged = false;
     for (struct directory_record *record = node->records; record; record = record->next) {
         record->is_expelling = false;
         if (record->kind != ENVELOPE_NODE)
@@ -139,6 +139,7 @@ static void take_node_records(struct directory_node *node, const struct authorit
         has_labels = true;
         record->is_expelling = record->body.node.is_expelled;
         node->is_expelled |= record->is_expelling;
+        node->is_purged |= record->body.node.is_purged;
     }
 }
 

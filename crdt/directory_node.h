@@ -24,6 +24,7 @@ struct directory_node {
     const char *version; // of the software
     bool is_revoked;     // by the root, or expelled by an operator: nobody talks to it
     bool is_expelled;
+    bool is_purged;      // and what it told of runs counts no more
     int64_t admitted_ms; // 0: an operator made it a node
     bool has_lost_name;  // a later one has it, and the jobs pinned to it (directory_settle_names)
     struct directory_record *records; // admissions and node records that hold, by (serial, id)

@@ -208,7 +208,7 @@ static void node_record_check(struct codec *codec, void *out)
     for (size_t i = 0; i < record->role_count; i++)
         codec_check(codec, name_is_valid(bytes_of_text(record->roles[i])));
     codec_check(codec, record->kept.size % AUTHORITY_KEPT_SIZE == 0);
-    codec_check(codec, record->is_expelled || !record->kept.size);
+    codec_check(codec, record->is_expelled || (!record->kept.size && !record->is_purged));
 }
 
 static const struct codec_field NODE_FIELDS[] = {
@@ -222,6 +222,7 @@ static const struct codec_field NODE_FIELDS[] = {
     CODEC_COUNTER(8, struct node_record, authority_number),
     CODEC_ANY(9, struct node_record, is_expelled),
     CODEC_BYTES(10, struct node_record, kept, LIMIT_KEPT_COUNT_MAX *AUTHORITY_KEPT_SIZE),
+    CODEC_ANY(11, struct node_record, is_purged),
 };
 static const struct codec_record NODE = {AUTHORITY_RECORD(NODE_FIELDS, struct node_record, node_record),
                                          .read = node_record_check};

@@ -123,6 +123,7 @@ struct node_record { // kind 13, signer an operator
     uint64_t serial; // >= 1
     uint64_t authority_number;
     bool is_expelled;  // for good: no later record takes it back
+    bool is_purged;    // of an expelled one: nothing that it wrote into the ledger is kept
     struct bytes kept; // AUTHORITY_KEPT_SIZE bytes each: admissions by this node that stay in force
 };
 

@@ -47,6 +47,10 @@ static const struct command_option JOIN[] = {
     {"anew", NULL, false, "give up the node that lived here, its keys and history, and start as a new one"},
 };
 
+static const struct command_option EXPEL[] = {
+    {"purge", NULL, false, "it may have lied: drop all it ever told of runs, true or not, with their logs"},
+};
+
 static const struct command_option DRAIN[] = {
     {"undo", NULL, false, "take work again"},
     {"now", NULL, false, "do not wait until nothing is owned and nothing runs here"},
@@ -250,6 +254,7 @@ static const struct command COMMANDS[] = {
         .argument_count_max = 1,
         .help = "take a machine that is lost or stolen out of the fleet for good",
         .example = "expel gw-1",
+        OPTIONS(EXPEL),
         .run = commands_expel,
     },
     {

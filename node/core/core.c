@@ -457,7 +457,7 @@ static void rows_read(struct core *core, uint64_t query, bool failed, bool more)
 {
     if (query) {
         if (!anti_entropy_rows_done(&core->ledger, query, more) &&
-            !takeover_rows_done(&core->takeovers, query) && !ask_rows_done(&core->intake, query) &&
+            !takeover_rows_done(&core->takeovers, query) && !ask_rows_done(&core->intake, query, failed) &&
             !run_events_rows_done(&core->schedule, query, more))
             api_rows_done(&core->api, query, failed);
         return;

@@ -33,6 +33,7 @@ enum effect_write_kind {
     // Of a job ("": all), due times and cursors later than after_ms never were. Of the next two minutes only
     // the verdicts go that a false clock wrote.
     EFFECT_WRITE_UNDO,
+    EFFECT_WRITE_PURGE, // drop all that `signer` wrote into the ledger
 };
 
 // When the disk is full a MAY write is refused at once; a MUST write takes the ballast's room, or waits.

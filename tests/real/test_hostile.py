@@ -98,10 +98,10 @@ class Hostile(trio.Story):
         return time.monotonic() - begun
 
     def expel_rogue(self, nodes):
-        """Nothing of it is left that has an effect: no member, job, owner or promise, nothing a person has to see to."""
+        """Nothing of it is left: no member, job, owner, promise or lie, nothing a person has to see to."""
         rogue = {item["name"]: item["id"] for item in nodes[0].ask("members")["items"]}["rogue"]
         watched = self.mark("tick")
-        nodes[0].run("expel", "rogue")
+        nodes[0].run("expel", "rogue", "--purge")
         for node in nodes:
             fleet.wait_until(lambda node=node: "rogue" not in {item["name"] for item in node.ask("members")["items"]}, 30,
                              f"{node.name} knows of no rogue")
@@ -109,16 +109,20 @@ class Hostile(trio.Story):
             self.assertFalse([problem for problem in node.status()["problems"] if "rogue" in problem or self.job in problem])
         self.assertIn(self.owner_of(self.job, nodes), nodes)
         self.wait_for_starts(watched, 5)
+        rows = nodes[0].runs(self.job, status=None)
+        self.assertTrue(rows)
+        self.assertEqual([row for row in rows if row["node"] == "rogue" or row["reason"] == "a lie"], [])
         for node in nodes:
             node.stop()
             self.assertEqual(stored_about(node, rogue), [], f"{node.name} keeps nothing about it")
 
 
 def stored_about(node, other):
-    """What a stopped node holds for true of another one beside signed records: that it is there, that it owns a job."""
+    """What a stopped node holds for true of another one: that it is there, that it owns a job, what it told of runs."""
     database = sqlite3.connect(os.path.join(node.directory, "net", "katydid.db"))
     try:
-        return [key for key, value in database.execute("SELECT key, value FROM meta")
+        return [key for key, value in database.execute("SELECT key, value FROM meta UNION ALL "
+                                                       "SELECT 'ledger', substr(envelope, 3, 16) FROM ledger")
                 if other in key or bytes.fromhex(other) in value]
     finally:
         database.close()

@@ -170,7 +170,7 @@ static void a_record_with_many_rows_is_told_once(void **state)
     assert_true(ask_row(&room->intake, query, &row));
     row.record.b[0] = 2;
     assert_true(ask_row(&room->intake, query, &row));
-    assert_true(ask_rows_done(&room->intake, query));
+    assert_true(ask_rows_done(&room->intake, query, false));
     assert_int_equal(support_room_count_said(room, &other, MESSAGE_TOLD), 2); // the rows, and that it is all
     assert_true(last_told(&arena).done);
     arena_deinit(&arena);

@@ -153,6 +153,28 @@ static void an_end_that_is_held_elsewhere_is_learnt_and_not_written(void **state
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
 
+static void who_sends_faster_than_the_disk_writes_has_to_wait(void **state)
+{
+    (void)state;
+    const struct ledger_result result = result_at(room->self.wall_ms - 1000);
+    for (size_t i = 0; i < REPLICATION_UNSETTLED_COUNT_MAX + 10; i++)
+        receive(OTHER, &result);
+    assert_int_equal(count_written(), REPLICATION_UNSETTLED_COUNT_MAX);
+    room->self.settled_ticket = room->self.outbox.ticket;
+    replication_settled(&room->ledger);
+    receive(OTHER, &result);
+    assert_int_equal(count_written(), 1);
+}
+
+static void a_life_that_the_job_is_far_from_is_not_stored(void **state)
+{
+    (void)state;
+    struct ledger_result result = result_at(room->self.wall_ms - 1000);
+    result.occurrence.life = 101;
+    receive(OTHER, &result);
+    assert_int_equal(count_written(), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,6 +184,8 @@ int main(void)
         TEST(what_is_about_an_unknown_job_is_offered_again),
         TEST(what_tells_of_times_to_come_is_acknowledged_and_kept_by_nobody),
         TEST(an_end_that_is_held_elsewhere_is_learnt_and_not_written),
+        TEST(who_sends_faster_than_the_disk_writes_has_to_wait),
+        TEST(a_life_that_the_job_is_far_from_is_not_stored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

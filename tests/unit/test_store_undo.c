@@ -1,4 +1,4 @@
-// test_store_undo.c - records of which only a part is of a time that never was.
+// test_store_undo.c - what never was: records of a false time, and lies.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -37,11 +37,63 @@ static void what_a_right_clock_closed_ahead_of_its_time_is_not_undone(void **sta
     support_rows_deinit(&rows);
 }
 
+// One due time, in each of these schedule versions.
+static void skip_each(uint8_t signer, uint64_t first, uint64_t last)
+{
+    struct ledger_verdict verdict = {.occurrence = support_due("a", SUPPORT_WALL_MS),
+                                     .last_due_ms = SUPPORT_WALL_MS,
+                                     .count = 1,
+                                     .status = LEDGER_SKIPPED,
+                                     .reason = "a lie",
+                                     .at_ms = SUPPORT_WALL_MS};
+    for (uint64_t version = first; version <= last; version++) {
+        struct buffer body = {0};
+        verdict.occurrence.schedule_version = version;
+        ledger_verdicts_encode(&verdict, 1, &body);
+        support_store_sign(fixture, signer, ENVELOPE_VERDICT, &body);
+    }
+}
+
+static void a_purge_takes_what_one_signed_and_nothing_else(void **state)
+{
+    (void)state;
+    const struct effect_query all = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/a", .limit = 100};
+    struct support_rows before, after;
+    skip_each(1, 1, 1);
+    skip_each(2, 1, 1);
+    support_store_ask(fixture, &all, &before);
+    support_store_write(fixture,
+                        &(struct effect_write){.kind = EFFECT_WRITE_PURGE, .signer = before.rows[0].signer});
+    support_store_ask(fixture, &all, &after);
+    assert_int_equal(after.count, 1);
+    assert_true(hash_equal(&after.rows[0].record, &before.rows[1].record));
+    support_rows_deinit(&before);
+    support_rows_deinit(&after);
+}
+
+static void due_times_that_all_overlap_keep_no_query_busy(void **state)
+{
+    (void)state;
+    struct effect_query all = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/a", .limit = 10000};
+    struct support_rows rows;
+    skip_each(1, 1, 4000);
+    support_store_ask(fixture, &all, &rows);
+    assert_int_equal(rows.count, 4000); // in one walk
+    support_rows_deinit(&rows);
+    all.failed = true; // each is looked up
+    store_query(fixture->store, &all);
+    support_store_gather(fixture, all.query, &rows);
+    assert_true(rows.failed);
+    support_rows_deinit(&rows);
+}
+
 int main(void)
 {
+#define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_a_right_clock_closed_ahead_of_its_time_is_not_undone,
-                                        support_store_set_up, support_store_tear_down),
+        TEST(what_a_right_clock_closed_ahead_of_its_time_is_not_undone),
+        TEST(a_purge_takes_what_one_signed_and_nothing_else),
+        TEST(due_times_that_all_overlap_keep_no_query_busy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -137,7 +137,7 @@ void nodes_sign(const struct session *session, const struct node_record *record,
 }
 
 int nodes_expel(const struct session *session, const struct directory *directory,
-                const struct directory_node *node, struct buffer *out)
+                const struct directory_node *node, bool is_purged, struct buffer *out)
 {
     struct node_record record = nodes_record(session, node);
     struct buffer kept = {0};
@@ -151,6 +151,7 @@ int nodes_expel(const struct session *session, const struct directory *directory
     }
     bool fits = kept.size <= (size_t)LIMIT_KEPT_COUNT_MAX * AUTHORITY_KEPT_SIZE;
     record.is_expelled = true;
+    record.is_purged = is_purged;
     record.kept = buffer_view(&kept);
     if (fits)
         nodes_sign(session, &record, out);

@@ -20,7 +20,7 @@ int nodes_check_scope(const struct session *session, const struct labels *labels
 struct node_record nodes_record(const struct session *session, const struct directory_node *node);
 // Appends the envelope that expels the node; the machines it let in stay.
 int nodes_expel(const struct session *session, const struct directory *directory,
-                const struct directory_node *node, struct buffer *out) WARN_UNUSED;
+                const struct directory_node *node, bool is_purged, struct buffer *out) WARN_UNUSED;
 void nodes_sign(const struct session *session, const struct node_record *record, struct buffer *out);
 
 #endif

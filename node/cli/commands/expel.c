@@ -27,7 +27,7 @@ struct expelling {
     const char *node;
     struct job *jobs; // owned: those that lived on the node
     size_t count;
-    bool is_expelled;
+    bool is_expelled, is_purged;
 };
 
 static struct job *find(struct expelling *expelling, const char *name)
@@ -89,6 +89,8 @@ static void print_screen(const struct expelling *expelling)
 {
     size_t pinned = 0;
     print_line("%s is expelled: its key counts no more, its name is free", expelling->node);
+    if (expelling->is_purged)
+        print_line("all that it told of runs is dropped from the history");
     for (size_t i = 0; i < expelling->count; i++) {
         const struct job *job = &expelling->jobs[i];
         pinned += job->is_pinned && !job->owner[0];
@@ -110,18 +112,19 @@ static int expel(const struct command_line *line, struct session *session, struc
     int status = nodes_find(session, directory, command_line_argument(line, 0), &node);
     if (status != COMMAND_DONE)
         return status;
-    if (node->is_revoked)
+    bool is_purged = command_line_has(line, "purge");
+    if (is_purged ? node->is_purged : node->is_revoked)
         return print_failure("%s was expelled before", node->name);
     if (node_id_equal(&node->id, &session->trust.node))
         return print_failure("%s is the node that this command speaks to: run it on another one, or `katydid "
                              "leave` here",
                              node->name);
-    struct expelling expelling = {.node = node->name};
+    struct expelling expelling = {.node = node->name, .is_purged = is_purged};
     status = nodes_check_scope(session, &node->labels);
     if (status == COMMAND_DONE)
         status = job_view_each(&session->client, &session->trust, note, &expelling);
     if (status == COMMAND_DONE)
-        status = nodes_expel(session, directory, node, &envelope);
+        status = nodes_expel(session, directory, node, is_purged, &envelope);
     if (status == COMMAND_DONE)
         status = session_put(session, &envelope);
     expelling.is_expelled = true;

@@ -93,7 +93,7 @@ static int replace(const struct command_line *line, struct inviting *inviting)
     if (!inviting->invite.labels.count)
         inviting->invite.labels = node->labels;
     if (!node->is_revoked)
-        status = nodes_expel(&inviting->session, &inviting->directory, node, &inviting->expels);
+        status = nodes_expel(&inviting->session, &inviting->directory, node, false, &inviting->expels);
     inviting->invite.expels = buffer_view(&inviting->expels);
     return status;
 }

@@ -279,7 +279,7 @@ bool ask_row(struct intake *intake, uint64_t query, const struct event_row *row)
     return true;
 }
 
-bool ask_rows_done(struct intake *intake, uint64_t query)
+bool ask_rows_done(struct intake *intake, uint64_t query, bool failed)
 {
     struct ask_question *question = find_question(intake, query);
     if (!question)
@@ -295,7 +295,8 @@ bool ask_rows_done(struct intake *intake, uint64_t query)
         live[told.live_count] = run->id;
         started_ms[told.live_count++] = run->started_ms;
     }
-    tell(intake, question, &told);
+    if (!failed) // else the asker names this node among those that may know more
+        tell(intake, question, &told);
     question_deinit(question);
     *question = intake->questions[--intake->question_count];
     return true;

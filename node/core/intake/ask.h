@@ -19,7 +19,7 @@ struct message_story;
 enum {
     ASK_LATEST_COUNT = 256,    // jobs in one message
     ASK_HELD_SIZE = 48 * 1024, // of records gathered for one message
-    ASK_OF_NODE_MAX = 8,       // questions of one node that are being answered; its others wait
+    ASK_OF_NODE_MAX = 2,       // questions of one node that are being answered; its others wait
 };
 
 struct ask_question { // somebody else's, being answered from this disk
@@ -48,6 +48,6 @@ bool ask_received(struct intake *intake, const struct node_id *from, struct byte
 bool ask_is_busy(const struct intake *intake, const struct node_id *from); // with questions of that node
 // What this disk says to it. False: the query is somebody else's.
 bool ask_row(struct intake *intake, uint64_t query, const struct event_row *row);
-bool ask_rows_done(struct intake *intake, uint64_t query);
+bool ask_rows_done(struct intake *intake, uint64_t query, bool failed);
 
 #endif

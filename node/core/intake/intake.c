@@ -108,6 +108,17 @@ static int take_authority(struct intake *intake, const struct envelope *envelope
     return 0;
 }
 
+// Before the record itself is written: who loses power in between hears of it again.
+static void follow_purge(struct intake *intake, const struct record_id *id)
+{
+    const struct directory_record *record = directory_find_record(&intake->self->directory, id);
+    if (!record || !record->is_expelling || !record->body.node.is_purged)
+        return;
+    const struct effect_write write = {
+        .kind = EFFECT_WRITE_PURGE, .class = EFFECT_WRITE_MUST, .signer = record->subject};
+    outbox_write(&intake->self->outbox, &write);
+}
+
 static int take_directory(struct intake *intake, const struct envelope *envelope, enum intake_origin origin,
                           struct intake_note *note)
 {
@@ -118,6 +129,8 @@ static int take_directory(struct intake *intake, const struct envelope *envelope
     switch (outcome) {
     case 0:
         note->id = intake_id(intake, envelope);
+        if (origin != INTAKE_DISK)
+            follow_purge(intake, &note->id);
         return 0;
     case DIRECTORY_KNOWN:
     case DIRECTORY_OUTDATED:

@@ -41,6 +41,15 @@ static bool is_void(const struct learning *learning)
     return revocation && learning->at_ms > stamp_wall_ms(revocation->stamp);
 }
 
+// A job may have been deleted and added anew a few times by records that are still on their way.
+static bool is_of_table(const struct intake *intake, const struct event_row *row)
+{
+    const uint64_t lives_ahead = 8;
+    const struct table_job *job = jobs_row(intake->jobs, row_job(row));
+    uint64_t life = row->kind == EVENT_ROW_CURSOR ? row->is.cursor.life : row_occurrence(row)->life;
+    return job && life <= job->life + lives_ahead;
+}
+
 static void learn_item(void *context, const struct event_row *row)
 {
     struct learning *learning = context;
@@ -48,7 +57,7 @@ static void learn_item(void *context, const struct event_row *row)
     learning->signer = row->signer;
     learning->at_ms = MAX_OF(learning->at_ms, row_written_ms(row));
     learning->is_segment = row->kind == EVENT_ROW_SEGMENT;
-    learning->is_known |= learning->is_segment || jobs_row(learning->intake->jobs, row_job(row));
+    learning->is_known |= learning->is_segment || is_of_table(learning->intake, row);
     learning->is_true |= learning->is_segment || !learn_is_false(learning->intake, row);
     if (learning->is_segment)
         return;
@@ -79,12 +88,27 @@ static void add_receipt(struct intake *intake, const struct replication_receipt 
     *APPEND(keep->receipts, keep->receipt_count, keep->receipt_capacity) = *receipt;
 }
 
+// Backpressure: who sends faster than this disk writes is not acknowledged, and offers it again.
+static bool has_room(const struct intake *intake, const struct node_id *from)
+{
+    const struct replication *keep = &intake->ledger->replication;
+    size_t count = 0, size = 0;
+    for (size_t i = 0; i < keep->receipt_count; i++) {
+        bool is_its = node_id_equal(&keep->receipts[i].to, from);
+        count += is_its;
+        size += is_its ? keep->receipts[i].size : 0;
+    }
+    return count < REPLICATION_UNSETTLED_COUNT_MAX && size < REPLICATION_UNSETTLED_SIZE_MAX;
+}
+
 bool ledger_receive(struct intake *intake, const struct node_id *from, struct bytes body)
 {
     struct arena arena = {0};
     struct message_list list;
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
-    bool is_kept = intake->self->storage != EVENT_STORAGE_FAILED;
+    bool is_kept = intake->self->storage != EVENT_STORAGE_FAILED && has_room(intake, from);
+    if (!is_kept)
+        replication_settled(intake->ledger); // what was not stored waits for no write
     for (size_t i = 0; is_well_formed && i < list.count; i++) {
         struct learning learning = {.intake = intake, .from = from};
         if (!ledger_read(intake->self, list.items[i], learn_item, &learning) || is_void(&learning)) {
@@ -95,6 +119,7 @@ bool ledger_receive(struct intake *intake, const struct node_id *from, struct by
             continue;
         const struct replication_receipt receipt = {.to = *from,
                                                     .id = learning.id,
+                                                    .size = list.items[i].size,
                                                     .ticket = learning.is_true
                                                                   ? store(intake, &learning, list.items[i])
                                                                   : intake->self->settled_ticket};

@@ -63,8 +63,11 @@ static void write_item(struct ledger *ledger, size_t at)
                                        .envelope = buffer_view(&item->envelope)};
     const char *job = item->occurrence.job;
     ledger->self->clock.holds_unborn |= item->occurrence.due_ms > ledger->self->wall_ms + CLOCK_BACK_MS;
-    outbox_write(&ledger->self->outbox, &write);
-    replication_record(ledger, &item->id, write.envelope, &job, 1);
+    const struct directory_node *signer = directory_find(&ledger->self->directory, &item->signer);
+    if (!signer || !signer->is_purged) {
+        outbox_write(&ledger->self->outbox, &write);
+        replication_record(ledger, &item->id, write.envelope, &job, 1);
+    }
     remove_item(&ledger->provisional, at);
 }
 

@@ -19,6 +19,8 @@ enum {
     REPLICATION_WAITING_COUNT_MAX = 4096, // beyond it the oldest waits on disk only, and is offered later
     REPLICATION_AGAIN_MS = 3000,          // a keeper that has not answered is told again; doubled each time
     REPLICATION_AGAIN_MS_MAX = 5 * 60 * 1000,
+    REPLICATION_UNSETTLED_COUNT_MAX = 1024, // records of one sender that wait for this disk
+    REPLICATION_UNSETTLED_SIZE_MAX = 3 * 1024 * 1024,
 };
 
 struct replication_item { // a record of ours on its way to its keepers
@@ -33,6 +35,7 @@ struct replication_item { // a record of ours on its way to its keepers
 struct replication_receipt { // a record of another node that is being made durable here
     struct node_id to;
     struct hash id;
+    size_t size;
     uint64_t ticket;
 };
 

@@ -67,7 +67,7 @@ bool ledger_read(struct self *self, struct bytes bytes,
     if (envelope_parse(bytes, &envelope))
         return false;
     const struct directory_node *node = directory_find(&self->directory, &envelope.signer);
-    if (!node || envelope_verify(&envelope, &self->fleet, &node->key, &id))
+    if (!node || node->is_purged || envelope_verify(&envelope, &self->fleet, &node->key, &id))
         return false;
     struct reading reading = {.each = each, .context = context};
     reading.row.envelope = bytes;

@@ -87,62 +87,60 @@ int lookup_load(struct database *database, int64_t wall_ms, const struct reading
     return outcome;
 }
 
+// Who has a key can fill a store with due times that all overlap, and then ask for them.
+static int count_work(struct reading *reading, sqlite3_stmt *statement, int outcome)
+{
+    if (outcome)
+        return outcome;
+    reading->step_count += (uint64_t)sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, true);
+    return reading->step_count > LOOKUP_STEP_COUNT_MAX || reading->count > LOOKUP_ITEM_COUNT_MAX
+               ? STORE_TOO_MUCH
+               : 0;
+}
+
+static sqlite3_stmt *prepare_series(struct reading *reading, enum sql sql, const struct series *series)
+{
+    sqlite3_stmt *statement = database_prepare(reading->database, sql);
+    series_bind(series, statement);
+    if (statement)
+        (void)sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, true); // of others who used it
+    return statement;
+}
+
 static int gather_series(struct reading *reading, const struct series *series)
 {
-    sqlite3_stmt *statement = database_prepare(reading->database, SQL_SERIES_ITEMS);
-    series_bind(series, statement);
-    return reading_gather(reading, statement);
+    sqlite3_stmt *statement = prepare_series(reading, SQL_SERIES_ITEMS, series);
+    return count_work(reading, statement, reading_gather(reading, statement));
 }
 
 static int is_ok(struct reading *reading, const struct series *series, bool *ret_ok)
 {
-    sqlite3_stmt *statement = database_prepare(reading->database, SQL_SERIES_IS_OK);
-    series_bind(series, statement);
+    sqlite3_stmt *statement = prepare_series(reading, SQL_SERIES_IS_OK, series);
     int outcome;
     *ret_ok = database_next(reading->database, statement, &outcome);
     sqlite3_reset(statement);
-    return outcome;
+    return count_work(reading, statement, outcome);
 }
 
-static bool is_listed(const struct series *listed, size_t count, const struct series *series)
+// A walk through items from the newest due time back, which lists at most `limit` due times; a stretch counts
+// as one. What overlaps a listed one belongs to it.
+struct walk {
+    const struct effect_query *query;
+    bool sees_all;       // items between the query's times; else those of a listed one are looked up
+    struct series *open; // owned: listed ones that the walk has not left behind
+    size_t open_count, open_capacity;
+    size_t listed_count; // one above the limit: there are more
+};
+
+static bool is_listed(struct walk *walk, const struct series *series)
 {
-    for (size_t i = count; i-- > 0;)
-        if (series_overlap(&listed[i], series))
+    for (size_t i = walk->open_count; i-- > 0;) {
+        if (series_overlap(&walk->open[i], series))
             return true;
-    return false;
-}
-
-// Walks due times from the newest back and lists at most `limit`; a stretch counts as one. What overlaps
-// a listed one belongs to it.
-static int list_due_times(struct reading *reading, sqlite3_stmt *statement, const struct effect_query *query,
-                          struct series *listed, size_t *ret_count)
-{
-    size_t count = 0;
-    int outcome = 0;
-    while (count <= query->limit && database_next(reading->database, statement, &outcome)) {
-        struct series series;
-        bool ok = false;
-        series_read(statement, &series);
-        if (is_listed(listed, count, &series))
-            continue;
-        if (query->failed)
-            outcome = is_ok(reading, &series, &ok);
-        if (outcome)
-            break;
-        if (!ok)
-            listed[count++] = series;
+        if (walk->open[i].first.due_ms > series->last_ms)
+            walk->open[i] = walk->open[--walk->open_count];
     }
-    sqlite3_reset(statement);
-    if (!outcome)
-        *ret_count = count;
-    return outcome;
-}
-
-static enum sql newest_statement(const struct effect_query *query)
-{
-    if (query->failed)
-        return SQL_DUE_FAILED;
-    return query->job[0] ? SQL_DUE_NEWEST_JOB : SQL_DUE_NEWEST;
+    return false;
 }
 
 static int64_t since_of(const struct effect_query *query)
@@ -155,20 +153,53 @@ static int64_t until_of(const struct effect_query *query)
     return query->until_ms ? query->until_ms : INT64_MAX;
 }
 
+static int list(struct reading *reading, struct walk *walk, const struct series *series)
+{
+    bool ok = false;
+    int outcome = walk->query->failed ? is_ok(reading, series, &ok) : 0;
+    if (outcome || ok || walk->listed_count++ == walk->query->limit)
+        return outcome;
+    *APPEND(walk->open, walk->open_count, walk->open_capacity) = *series;
+    bool is_inside =
+        series->first.due_ms >= since_of(walk->query) && series->last_ms <= until_of(walk->query);
+    return walk->sees_all && is_inside ? 0 : gather_series(reading, series);
+}
+
+static int walk_items(struct reading *reading, struct walk *walk, sqlite3_stmt *statement, bool *ret_more)
+{
+    int outcome = 0;
+    while (!outcome && !*ret_more && database_next(reading->database, statement, &outcome)) {
+        struct series series;
+        series_read(statement, &series);
+        if (!is_listed(walk, &series))
+            outcome = list(reading, walk, &series);
+        *ret_more = walk->listed_count > walk->query->limit;
+        if (walk->sees_all && !*ret_more)
+            *APPEND(reading->references, reading->count, reading->capacity) = (struct reading_reference){
+                sqlite3_column_int64(statement, 8), sqlite3_column_int64(statement, 9)};
+    }
+    sqlite3_reset(statement);
+    for (size_t i = 0; walk->sees_all && *ret_more && !outcome && i < walk->open_count; i++)
+        outcome = gather_series(reading, &walk->open[i]);
+    free(walk->open);
+    return outcome;
+}
+
+static enum sql newest_statement(const struct effect_query *query)
+{
+    if (query->failed)
+        return SQL_DUE_FAILED;
+    return query->job[0] ? SQL_DUE_NEWEST_JOB : SQL_DUE_NEWEST;
+}
+
 static int answer_runs(struct reading *reading, const struct effect_query *query, bool *ret_more)
 {
-    size_t count = 0;
     sqlite3_stmt *statement = database_prepare(reading->database, newest_statement(query));
-    struct series *listed = base_alloc(query->limit + 1, sizeof *listed);
     database_bind_text(statement, 1, query->job);
     database_bind_number(statement, 2, since_of(query));
     database_bind_number(statement, 3, until_of(query));
-    int outcome = list_due_times(reading, statement, query, listed, &count);
-    *ret_more = count > query->limit;
-    for (size_t i = 0; i < MIN_OF(count, query->limit) && !outcome; i++)
-        outcome = gather_series(reading, &listed[i]);
-    free(listed);
-    return outcome;
+    return walk_items(reading, &(struct walk){.query = query, .sees_all = !query->failed}, statement,
+                      ret_more);
 }
 
 // The ids that begin with a prefix of hex digits lie between it filled up with 0 and with f.
@@ -192,16 +223,16 @@ static int answer_run(struct reading *reading, const struct effect_query *query,
     if (!prefix_bounds(query->run_prefix, &low, &high))
         return 0;
     sqlite3_stmt *statement = database_prepare(reading->database, SQL_RUN_ITEMS);
-    struct effect_query all = *query;
-    all.failed = false;
-    size_t count = 0;
-    struct series *listed = base_alloc(query->limit + 1, sizeof *listed);
+    struct walk walk = {.query = &(struct effect_query){.limit = query->limit}};
     database_bind_bytes(statement, 1, bytes_of(low.b, sizeof low.b));
     database_bind_bytes(statement, 2, bytes_of(high.b, sizeof high.b));
-    int outcome = list_due_times(reading, statement, &all, listed, &count);
-    if (!outcome && !count)
-        outcome = ranges_find_run(reading->database, &(struct ranges_wanted){low, high, query->limit + 1},
-                                  listed, &count);
+    int outcome = walk_items(reading, &walk, statement, ret_more);
+    if (outcome || walk.listed_count)
+        return outcome;
+    size_t count = 0;
+    struct series *listed = base_alloc(query->limit + 1, sizeof *listed);
+    outcome = ranges_find_run(reading->database, &(struct ranges_wanted){low, high, query->limit + 1}, listed,
+                              &count);
     *ret_more = count > query->limit;
     for (size_t i = 0; i < MIN_OF(count, query->limit) && !outcome; i++)
         outcome = gather_series(reading, &listed[i]);

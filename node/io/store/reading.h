@@ -23,8 +23,9 @@ struct reading {
     struct reading_reference *references; // owned
     size_t count;
     size_t capacity;
-    bool is_ordered; // keep the order of finding; else they go in the order they were stored
-    bool stopped;    // the sink listens no more
+    uint64_t step_count; // see LOOKUP_STEP_COUNT_MAX
+    bool is_ordered;     // keep the order of finding; else they go in the order they were stored
+    bool stopped;        // the sink listens no more
 };
 
 void reading_deinit(struct reading *reading);

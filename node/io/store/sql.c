@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-// Kinds as in proto/envelope.h: 64 claim, 66 result, 67 verdict, 68 cursor. Statuses as in
+// Kinds as in proto/envelope.h: 64 claim, 66 result, 67 verdict, 68 cursor, 69 segment. Statuses as in
 // proto/ledger.h: 0 open, 1 to 8 below ok, 9 ok.
 #define SERIES         " job = ?1 AND life = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5 AND cause IS ?6 "
 #define SERIES_COLUMNS " job, life, version, trigger, target, cause, first, last "
@@ -30,6 +30,9 @@
 // An item of a time that has not come at ?2. Who owns a job claims a little ahead, by a clock that may be a
 // little ahead, and what ran does not run again. That nothing ran a false clock cannot know before it is due.
 #define UNBORN " i.last > ?2 + iif(i.kind = 67 AND i.at > ?2 + 120000, 0, 120000) AND i.cause IS NULL "
+
+// Records of the signer ?1, as their envelopes say; log segments are packed, and go with their runs.
+#define SIGNED_BY " (SELECT row FROM ledger WHERE size = 0 AND substr(envelope, 3, 16) = ?1) "
 
 #define JOB_OF_SEGMENT "(SELECT job FROM item WHERE run = s.run LIMIT 1)"
 
@@ -91,6 +94,12 @@ static const char *const texts[SQL_COUNT] = {
     // What was told stays told, as of now.
     [SQL_UNDO_STORIES] = "UPDATE story SET stamp = ?2 << 16 WHERE stamp > ?2 << 16 AND (?1 = '' OR job = ?1)",
 
+    [SQL_PURGE_ITEMS] = "DELETE FROM item WHERE ledger IN" SIGNED_BY,
+    [SQL_PURGE_CURSORS] = "DELETE FROM cursor WHERE signer = ?1",
+    [SQL_PURGE_SEGMENTS] = "DELETE FROM segment AS s WHERE " JOB_OF_SEGMENT " IS NULL OR ledger IN" SIGNED_BY,
+    [SQL_PURGE_LEDGER] =
+        "DELETE FROM ledger WHERE kind = 69 AND row NOT IN (SELECT ledger FROM segment) OR row IN" SIGNED_BY,
+
     [SQL_SEGMENT_ADD] = "INSERT INTO segment (ledger, position, run, number) VALUES (?1, ?2, ?3, ?4)",
     [SQL_SEGMENT_DROP] = "DELETE FROM segment WHERE ledger = ?1 AND position = ?2",
 
@@ -114,10 +123,10 @@ static const char *const texts[SQL_COUNT] = {
     [SQL_LOAD_FEW] = "SELECT MIN(last) FROM (SELECT last FROM item ORDER BY last DESC LIMIT 512)",
 
     [SQL_DUE_NEWEST] =
-        "SELECT" SERIES_COLUMNS "FROM item WHERE last >= ?2 AND first <= ?3 ORDER BY last DESC, first",
-    [SQL_DUE_NEWEST_JOB] =
         "SELECT" SERIES_COLUMNS
-        "FROM item WHERE job = ?1 AND last >= ?2 AND first <= ?3 ORDER BY last DESC, first",
+        ", ledger, position FROM item WHERE last >= ?2 AND first <= ?3 ORDER BY last DESC, first",
+    [SQL_DUE_NEWEST_JOB] = "SELECT" SERIES_COLUMNS ", ledger, position FROM item WHERE job = ?1 AND last >= "
+                           "?2 AND first <= ?3 ORDER BY last DESC, first",
     [SQL_DUE_FAILED] = "SELECT" SERIES_COLUMNS "FROM item WHERE status BETWEEN 1 AND 8 AND (?1 = '' OR "
                        "job = ?1) AND last >= ?2 AND first <= ?3 ORDER BY last DESC, first",
     [SQL_SERIES_IS_OK] =
@@ -126,7 +135,8 @@ static const char *const texts[SQL_COUNT] = {
     [SQL_SERIES_ITEMS] =
         "SELECT ledger, position, run FROM item WHERE" SERIES "AND" OVERLAP_SHORT "UNION ALL "
         "SELECT ledger, position, run FROM item INDEXED BY item_long WHERE" SERIES "AND" OVERLAP_LONG,
-    [SQL_RUN_ITEMS] = "SELECT" SERIES_COLUMNS "FROM item WHERE run >= ?1 AND run <= ?2",
+    [SQL_RUN_ITEMS] =
+        "SELECT" SERIES_COLUMNS "FROM item WHERE run >= ?1 AND run <= ?2 ORDER BY last DESC, first",
     [SQL_RANGE_ITEMS] = "SELECT ledger, position FROM item INDEXED BY item_range WHERE count > 1 AND kind IN "
                         "(64, 66) ORDER BY last DESC LIMIT ?1",
     [SQL_DUE_ITEMS] = "SELECT ledger, position FROM item WHERE job = ?1 AND last >= ?2 AND first <= ?3",

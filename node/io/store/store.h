@@ -36,6 +36,7 @@ enum {
     STORE_FULL,        // no room on the disk
     STORE_FAILED,      // it cannot be opened, read or written
     STORE_NOT_FOUND,
+    STORE_TOO_MUCH, // work for one query
 };
 
 // 0, STORE_CORRUPT, _NEWER, _BUSY, _FULL or _FAILED. Without a file at `path` a new one is made. The

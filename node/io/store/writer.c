@@ -273,6 +273,20 @@ static int undo(struct database *database, const struct effect_write *write)
     return outcome;
 }
 
+static int purge(struct database *database, const struct node_id *signer)
+{
+    static const enum sql statements[] = {SQL_PURGE_ITEMS, SQL_PURGE_CURSORS, SQL_PURGE_SEGMENTS,
+                                          SQL_PURGE_LEDGER};
+    int outcome = 0;
+    digests_forget_all(&database->digests);
+    for (size_t i = 0; i < COUNT_OF(statements) && !outcome; i++) {
+        sqlite3_stmt *statement = database_prepare(database, statements[i]);
+        database_bind_id(statement, 1, signer);
+        outcome = database_run(database, statement);
+    }
+    return outcome;
+}
+
 int writer_perform(struct database *database, const struct effect_write *write)
 {
     switch (write->kind) {
@@ -289,6 +303,8 @@ int writer_perform(struct database *database, const struct effect_write *write)
         return put_meta(database, write->key, write->value);
     case EFFECT_WRITE_UNDO:
         return undo(database, write);
+    case EFFECT_WRITE_PURGE:
+        return purge(database, &write->signer);
     case EFFECT_WRITE_RETAIN:
         return 0; // writes nothing itself: commit.h does it by and by
     }
