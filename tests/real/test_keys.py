@@ -116,7 +116,7 @@ class Procedures(story.Story):
         new = self.fleet.node("new")
         new.run(*join.split()[1:-1], os.path.join(self.folder, "token"))
         new.start()
-        fleet.wait_until(lambda: new.ended("pinned", "ok"), 60, "its job runs there")
+        trio.wait_for_run(new, "pinned")
         members = {row["name"]: (row["state"], row["labels"]) for row in self.one.ask("members")["items"]}
         self.assertEqual(members["gw-1"], ("alive", {"site": "berlin"}))
         old.start()  # the old disk

@@ -7,6 +7,7 @@ import time
 
 import fleet
 import story
+import trio
 
 
 class Machines(story.Story):
@@ -117,7 +118,7 @@ class Machines(story.Story):
         shutil.rmtree(two.directory)  # its disk died
         two.run("join", "-", stdin=one.run("invite", "--replace", "two").stdout)
         two.start()
-        fleet.wait_until(lambda: two.ended("pinned", "ok"), 60, "it runs again")
+        trio.wait_for_run(two, "pinned")
         self.assertEqual(self.states(one), {"one": "alive", "two": "alive"})
         self.assertEqual(one.run("label", "two", "site-", "role=spare").stdout.split()[-1], "role=spare")
         # Stolen.

@@ -59,6 +59,13 @@ class Story(story.Story):
         return Mark(self.fleet.path(name))
 
 
+def wait_for_run(node, job):
+    """For one that is due from now on: those of a machine that had its name before are told there too."""
+    since_ms = now_ms() + 1000
+    fleet.wait_until(lambda: [row for row in node.ended(job, "ok") if history.ms_of(row["due"]) > since_ms], 60,
+                     f"{job} runs on {node.name}")
+
+
 def alive_count(node):
     return sum(member["state"] == "alive" for member in node.ask("members")["items"])
 
