@@ -531,6 +531,31 @@ static void what_an_expelled_node_had_claimed_is_lost(void **state)
     story_end(sim);
 }
 
+static void a_job_does_not_rest_for_machines_that_only_a_liar_saw_go_down(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(1, 3, "2026-09-22 10:00:00");
+    const struct sim_job slow = {.name = "slow", .every_ms = SECONDS(20), .work = {"for=30000"}};
+    story_define(sim->nodes[0], &slow);
+    while (!sim->check->start_count)
+        sim_run(sim, SECONDS(1));
+    sim_run(sim, SECONDS(22)); // the next one was claimed, and skipped
+    struct sim_node *owner = story_owner(sim, "slow"), *liar = story_other(sim, owner);
+    const int64_t due_ms = sim->check->starts[0].due_ms + (int64_t)slow.every_ms;
+    const struct ledger_occurrence of = sim_liar_due(liar, "main/slow", due_ms);
+    const struct ledger_result result = {.occurrence = of,
+                                         .attempt = 2,
+                                         .status = LEDGER_LOST,
+                                         .reason = "",
+                                         .count = 1,
+                                         .started_ms = due_ms,
+                                         .ended_ms = due_ms};
+    sim_liar_result(liar, owner, &result);
+    sim_run(sim, MINUTES(3));
+    assert_in_range(story_starts(sim, "slow"), 5, 6);
+    story_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -553,6 +578,7 @@ int main(void)
         cmocka_unit_test(deleted_jobs_leave_no_promise),
         cmocka_unit_test(what_an_expelled_owner_holds_is_free_at_once),
         cmocka_unit_test(what_an_expelled_node_had_claimed_is_lost),
+        cmocka_unit_test(a_job_does_not_rest_for_machines_that_only_a_liar_saw_go_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

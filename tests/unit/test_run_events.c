@@ -131,7 +131,7 @@ static void a_run_that_never_began_took_no_machine_down(void **state)
 {
     whoever_took_the_job_hears_that_its_run_never_began(state);
     const struct node_id other = {{7}};
-    struct node_id ended[2];
+    struct retry_machine ended[2];
     struct known there = {0};
     struct ledger_result died = *result();
     died.run.b[0] ^= 1;

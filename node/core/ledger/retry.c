@@ -33,7 +33,7 @@ static bool is_last_claim(const struct known_due *due, const struct known_attemp
 
 // Adds the machines that went down while they ran it. True as soon as there are two.
 static bool add_ended(const struct known_due *due, const struct known_attempt *lost, size_t *count,
-                      struct node_id nodes[2])
+                      struct retry_machine machines[2])
 {
     uint32_t last = known_last_attempt(due);
     assert(*count < 2); // there is room for one more
@@ -42,20 +42,21 @@ static bool add_ended(const struct known_due *due, const struct known_attempt *l
         bool is_silent = attempt->status == LEDGER_OPEN && (attempt == lost || attempt->number < last);
         bool is_lost = (attempt->status == LEDGER_LOST && attempt->has_started) ||
                        (is_silent && is_last_claim(due, attempt));
-        if (is_lost && (!*count || !node_id_equal(&nodes[0], &attempt->executor)))
-            nodes[(*count)++] = attempt->executor;
+        if (is_lost && (!*count || !node_id_equal(&machines[0].id, &attempt->executor)))
+            machines[(*count)++] = (struct retry_machine){attempt->executor, attempt->generation};
     }
     return *count == 2;
 }
 
 bool retry_ends_machines(const struct known_due *due, const struct known_attempt *lost,
-                         struct node_id ret_nodes[2])
+                         struct retry_machine ret_machines[2])
 {
     size_t count = 0;
-    return add_ended(due, lost, &count, ret_nodes);
+    return add_ended(due, lost, &count, ret_machines);
 }
 
-bool retry_has_ended_machines(const struct known *known, int64_t since_ms, struct node_id ret_nodes[2])
+bool retry_has_ended_machines(const struct known *known, int64_t since_ms,
+                              struct retry_machine ret_machines[2])
 {
     size_t count = 0;
     for (size_t i = known->count; i-- > 0;) {
@@ -63,7 +64,7 @@ bool retry_has_ended_machines(const struct known *known, int64_t since_ms, struc
         const struct known_attempt *lost = due->verdict == LEDGER_LOST ? known_open_attempt(due) : NULL;
         if (due->status == LEDGER_OK)
             return false;
-        if (due->settled_ms >= since_ms && add_ended(due, lost, &count, ret_nodes))
+        if (due->settled_ms >= since_ms && add_ended(due, lost, &count, ret_machines))
             return true;
     }
     return false;

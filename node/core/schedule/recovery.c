@@ -2,6 +2,7 @@
 
 #include "crdt/stamp.h"
 #include "crdt/table.h"
+#include "gossip/gossip.h"
 #include "node/core/calendar/due.h"
 #include "node/core/cause/cause.h"
 #include "node/core/cause/causes.h"
@@ -77,7 +78,7 @@ struct plan { // what is to be done about one due time
     enum fate fate;
     bool may_have_run;
     bool ends_machines; // ledger/retry.h
-    struct node_id ended[2];
+    struct retry_machine ended[2];
     bool is_after_loss;
 };
 
@@ -191,8 +192,8 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
         snprintf(reason, sizeof reason, "cancelled before attempt %u started", plan->attempt);
     else if (plan->ends_machines)
         snprintf(reason, sizeof reason, "%.40s and %.40s went down while it ran: not repeated elsewhere",
-                 fleet_node_name(schedule->fleet, &plan->ended[0]),
-                 fleet_node_name(schedule->fleet, &plan->ended[1]));
+                 fleet_node_name(schedule->fleet, &plan->ended[0].id),
+                 fleet_node_name(schedule->fleet, &plan->ended[1].id));
     else if (status == LEDGER_MISSED && start_time_is_over(schedule->jobs, job, &plan->key))
         snprintf(reason, sizeof reason, "its deadline passed before it could start");
     else if (plan->attempt > 1 && plan->fate != FATE_LOST)
@@ -260,6 +261,18 @@ static bool is_undecided(const struct job *job, const struct known_key *key)
     return false;
 }
 
+bool recovery_went_down(const struct schedule *schedule, const struct retry_machine *machines)
+{
+    for (size_t i = 0; i < 2; i++) {
+        const struct members_node *member = gossip_find(schedule->fleet->gossip, &machines[i].id);
+        bool has_stayed =
+            member && members_is_trusted(member) && member->generation == machines[i].generation;
+        if (has_stayed || fleet_is_expelled(schedule->fleet, &machines[i].id))
+            return false;
+    }
+    return true;
+}
+
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct known_due *due)
 {
     const struct known_attempt *open = known_open_attempt(due), *ended = known_last_ended(due);
@@ -296,7 +309,8 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct kn
     if (plan.open)
         plan.fate = judge_attempt(schedule, plan.open);
     plan.may_have_run = plan.fate == FATE_LOST && plan.first_ms <= schedule->self->wall_ms;
-    plan.ends_machines = retry_ends_machines(due, plan.may_have_run ? plan.open : NULL, plan.ended);
+    plan.ends_machines = retry_ends_machines(due, plan.may_have_run ? plan.open : NULL, plan.ended) &&
+                         recovery_went_down(schedule, plan.ended);
     carry_out(schedule, job, due, &plan);
 }
 

@@ -15,6 +15,7 @@ struct job;
 struct known_due;
 struct known_key;
 struct order;
+struct retry_machine;
 struct schedule;
 
 // Sees to one due time that this node's ledger knows, where that is called for. The job is owned here.
@@ -27,5 +28,9 @@ void recovery_after_end(struct schedule *schedule, struct job *job, const struct
 void recovery_order_job(const struct order *order, char name[NAME_JOB_ROOM]); // "namespace/name"
 // Does it name this node, or no nodes at all?
 bool recovery_order_is_for_me(const struct schedule *schedule, const struct order *order);
+
+// The ledger says that these two did, and any member writes there. Not so if one of them is still the process
+// it was, or was expelled.
+bool recovery_went_down(const struct schedule *schedule, const struct retry_machine *machines);
 
 #endif
