@@ -419,12 +419,13 @@ int gossip_spread(struct gossip *gossip, const struct gossip_news *news)
     assert(news->class >= RUMOR_NEWS);
     if (gossip->rumors.group_count[RUMOR_GROUP_NEWS] >= RUMOR_FLOOD_COUNT)
         gossip_flood(gossip);
-    if (gossip->flood_rounds >= COURIER_FLOOD_ROUNDS - 1) {
+    if (gossip->flood_rounds >= COURIER_FLOOD_ROUNDS - 1 && !news->is_vital) {
         gossip->untold_count++;
         return 0;
     }
     struct rumor_words words = {.class = news->class,
                                 .urgent = news->urgent,
+                                .is_vital = news->is_vital,
                                 .key = news->key,
                                 .source = news->from,
                                 .data = news->data,

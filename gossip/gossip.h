@@ -116,6 +116,7 @@ struct gossip_news {
     struct bytes data;   // at most RUMOR_SIZE_MAX
     struct node_id from; // who told us; zero: we ourselves
     bool urgent;         // pushed at once instead of with the next round
+    bool is_vital;       // told in a flood as well: comparing tables does not bring it
 };
 
 // 0, RUMOR_TOO_LARGE or RUMOR_KNOWN.

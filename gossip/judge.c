@@ -11,13 +11,18 @@ static struct probe_time time_of(const struct gossip *gossip)
 
 // Checks are spread over a while, so that a newcomer is not asked by the whole fleet at one instant and
 // most can be spared, because somebody else's vouching arrives first.
+static uint64_t spread_ms(const struct gossip *gossip)
+{
+    return MIN_OF((uint64_t)JUDGE_CHECK_SPREAD_MS * members_live_count(&gossip->members),
+                  (uint64_t)JUDGE_CHECK_SPREAD_MS_MAX);
+}
+
 static uint64_t check_in_ms(struct gossip *gossip, const struct members_node *node)
 {
     uint64_t left_ms = introducer_left_ms(gossip);
     if (left_ms && introducer_at(gossip, 0) == node)
         return random_below(&gossip->random, JUDGE_CHECK_SPREAD_MS);
-    uint64_t spread = (uint64_t)JUDGE_CHECK_SPREAD_MS * members_live_count(&gossip->members);
-    return left_ms + random_below(&gossip->random, MIN_OF(spread, (uint64_t)JUDGE_CHECK_SPREAD_MS_MAX));
+    return left_ms + random_below(&gossip->random, spread_ms(gossip));
 }
 
 static void set_timer(struct gossip *gossip, struct members_node *node, uint64_t due_ms)
@@ -350,8 +355,9 @@ static void contact_seed(struct gossip *gossip)
 
 static void settle(struct gossip *gossip)
 {
-    if (gossip->now_ms >= gossip->settle_ms) // those who are left alone have not been asked in vain
-        gossip->settle_ms = gossip->now_ms + introducer_left_ms(gossip);
+    if (introducer_left_ms(gossip)) // those who are left alone have yet to be asked
+        gossip->settle_ms = MAX_OF(gossip->settle_ms, gossip->now_ms + introducer_left_ms(gossip) +
+                                                          spread_ms(gossip) + gossip->interval_ms);
     bool is_over = gossip->now_ms >= gossip->settle_ms;
     bool is_waiting = false;
     for (size_t i = 0; i < gossip->members.count && (is_over || !is_waiting); i++) {

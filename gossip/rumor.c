@@ -148,9 +148,9 @@ void rumor_heard(struct rumors *rumors, uint8_t class, const struct hash *key)
 
 void rumor_forget_news(struct rumors *rumors)
 {
-    for (unsigned sends = 0; sends <= RUMOR_SENDS_MAX; sends++)
-        while (rumors->newest[RUMOR_GROUP_NEWS][sends])
-            rumor_drop(rumors, rumors->newest[RUMOR_GROUP_NEWS][sends]);
+    for (size_t i = rumors->count; i-- > 0;)
+        if (rumors->index[i]->class >= RUMOR_NEWS && !rumors->index[i]->is_vital)
+            rumor_drop(rumors, rumors->index[i]);
 }
 
 void rumor_expire(struct rumors *rumors, uint64_t now_ms)
@@ -212,6 +212,7 @@ int rumor_add(struct rumors *rumors, const struct rumor_words *words)
     else
         rumor = rumor_insert(rumors, words);
     rumor->urgent = words->urgent;
+    rumor->is_vital = words->is_vital;
     rumor->source = words->source;
     rumor->sends = 0;
     rumor->added_ms = words->now_ms;

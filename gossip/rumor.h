@@ -30,7 +30,7 @@ enum {
 
 struct rumor {
     uint8_t class;
-    bool urgent;
+    bool urgent, is_vital;
     struct hash key;
     struct node_id source; // who told us; zero: we ourselves
     struct buffer data;    // owned
@@ -59,7 +59,7 @@ struct rumors {
 
 struct rumor_words {
     uint8_t class;
-    bool urgent;
+    bool urgent, is_vital;
     struct hash key;
     struct node_id source;
     struct bytes data; // copied
@@ -74,7 +74,7 @@ void rumor_remove(struct rumors *rumors, uint8_t class, const struct hash *key);
 void rumor_remove_suspicions(struct rumors *rumors, const struct node_id *target);
 // Somebody told it to us: that counts as one time that it was told, for it is known already.
 void rumor_heard(struct rumors *rumors, uint8_t class, const struct hash *key);
-void rumor_forget_news(struct rumors *rumors);
+void rumor_forget_news(struct rumors *rumors); // but what is vital
 void rumor_expire(struct rumors *rumors, uint64_t now_ms);
 struct rumor *rumor_find(const struct rumors *rumors, uint8_t class, const struct hash *key);
 // Keys of the membership's own rumours: of claims the member, of suspicions target and accuser.

@@ -121,6 +121,7 @@ class Machines(story.Story):
         trio.wait_for_run(two, "pinned")
         self.assertEqual(self.states(one), {"one": "alive", "two": "alive"})
         self.assertEqual(one.run("label", "two", "site-", "role=spare").stdout.split()[-1], "role=spare")
+        self.assertIn("two nodes are called two", one.run("expel", "two", "--purge", status=fleet.FAILED).stderr)
         # Stolen.
         answer = one.ask("expel", "two")
         self.assertEqual(answer, {"expelled": "two", "jobs": [{"job": "pinned", "owner": None}]})

@@ -276,6 +276,18 @@ static void a_flood_of_news_is_compared_and_not_told_one_by_one(void **state)
     support_fleet_free(fleet);
 }
 
+static void what_is_vital_is_told_in_a_flood(void **state)
+{
+    (void)state;
+    struct support_fleet *fleet = formed(4, 6);
+    const struct gossip_news news = {.class = RUMOR_NEWS, .data = bytes_of_text("revoked"), .is_vital = true};
+    gossip_flood(fleet->nodes[0].gossip);
+    assert_int_equal(gossip_spread(fleet->nodes[0].gossip, &news), 0);
+    gossip_flood(fleet->nodes[0].gossip);
+    assert_in_range(support_fleet_run_until(fleet, all_have_news, 1, 2000), 0, 1000);
+    support_fleet_free(fleet);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -291,6 +303,7 @@ int main(void)
         cmocka_unit_test(a_wrong_clock_shows_against_the_median),
         cmocka_unit_test(news_to_nobody_is_kept_a_while_and_no_longer),
         cmocka_unit_test(a_flood_of_news_is_compared_and_not_told_one_by_one),
+        cmocka_unit_test(what_is_vital_is_told_in_a_flood),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -140,20 +140,20 @@ static void two_machines_that_went_down_are_enough(void **state)
 {
     (void)state;
     struct known known = {0};
-    struct retry_machine ended[2];
+    struct retry_machines ended = {0};
     struct ledger_claim first = claim(&known, 1, &anna);
     end(&known, &first, LEDGER_LOST);
     first = claim(&known, 2, &anna); // the same machine again proves nothing
     end(&known, &first, LEDGER_LOST);
-    assert_false(retry_ends_machines(&known.items[0], NULL, ended));
+    assert_false(retry_ends_machines(&known.items[0], NULL, &ended));
     (void)claim(&known, 3, &bert);
-    assert_false(retry_ends_machines(&known.items[0], NULL, ended)); // which may still run it
+    assert_false(retry_ends_machines(&known.items[0], NULL, &ended)); // which may still run it
     const struct known_attempt *open = known_open_attempt(&known.items[0]);
-    assert_true(retry_ends_machines(&known.items[0], open, ended));
-    assert_memory_equal(&ended[0].id, &anna, sizeof anna);
-    assert_memory_equal(&ended[1].id, &bert, sizeof bert);
+    assert_true(retry_ends_machines(&known.items[0], open, &ended));
+    assert_memory_equal(&ended.ids[0], &anna, sizeof anna);
+    assert_memory_equal(&ended.ids[1], &bert, sizeof bert);
     (void)claim(&known, 4, &carl); // that there is another attempt says that the one before was lost
-    assert_true(retry_ends_machines(&known.items[0], NULL, ended));
+    assert_true(retry_ends_machines(&known.items[0], NULL, &ended));
     known_deinit(&known);
 }
 

@@ -131,7 +131,7 @@ static void a_run_that_never_began_took_no_machine_down(void **state)
 {
     whoever_took_the_job_hears_that_its_run_never_began(state);
     const struct node_id other = {{7}};
-    struct retry_machine ended[2];
+    struct retry_machines ended = {0};
     struct known there = {0};
     struct ledger_result died = *result();
     died.run.b[0] ^= 1;
@@ -139,9 +139,9 @@ static void a_run_that_never_began_took_no_machine_down(void **state)
     died.started_ms = died.ended_ms;
     known_result(&there, result(), &room->self.id);
     known_result(&there, &died, &other);
-    assert_false(retry_has_ended_machines(&there, 0, ended));
+    assert_false(retry_has_ended_machines(&there, 0, &ended));
     known_result(&job->known, &died, &other); // nor does it seem so here, should the job come back
-    assert_false(retry_has_ended_machines(&job->known, 0, ended));
+    assert_false(retry_has_ended_machines(&job->known, 0, &ended));
     known_deinit(&there);
 }
 

@@ -87,6 +87,28 @@ static void due_times_that_all_overlap_keep_no_query_busy(void **state)
     support_rows_deinit(&rows);
 }
 
+static void a_purge_finds_its_signer_in_packed_output(void **state)
+{
+    (void)state;
+    static const uint8_t zeroes[4096];
+    struct ledger_segment segment = {.run = {{1}}, .data = bytes_of(zeroes, sizeof zeroes), .stream = 1};
+    const struct effect_query all = {.query = 1, .kind = EFFECT_QUERY_SEGMENTS, .run = segment.run};
+    segment.hash = ledger_segment_hash(&segment);
+    for (uint8_t signer = 1; signer <= 3; signer++) {
+        struct buffer body = {0};
+        ledger_segments_encode(&segment, 1, &body);
+        support_store_sign(fixture, signer, ENVELOPE_SEGMENT, &body);
+    }
+    for (size_t left = 3; left > 0; left--) {
+        struct support_rows rows;
+        support_store_ask(fixture, &all, &rows);
+        assert_int_equal(rows.count, left);
+        support_store_write(
+            fixture, &(struct effect_write){.kind = EFFECT_WRITE_PURGE, .signer = rows.rows[0].signer});
+        support_rows_deinit(&rows);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
@@ -94,6 +116,7 @@ int main(void)
         TEST(what_a_right_clock_closed_ahead_of_its_time_is_not_undone),
         TEST(a_purge_takes_what_one_signed_and_nothing_else),
         TEST(due_times_that_all_overlap_keep_no_query_busy),
+        TEST(a_purge_finds_its_signer_in_packed_output),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

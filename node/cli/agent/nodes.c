@@ -100,6 +100,19 @@ int nodes_find(struct session *session, const struct directory *directory, const
     return COMMAND_NOT_FOUND;
 }
 
+int nodes_check_unique(const struct directory *directory, const char *text, const struct directory_node *node)
+{
+    for (const struct directory_node *other = NULL; (other = directory_next(directory, other));) {
+        char id[2 * NODE_ID_SIZE + 1];
+        if (other == node || !is_called(&other->id, other->name, text))
+            continue;
+        hex_encode(other->id.b, sizeof other->id.b, id);
+        print_notice("%.8s is no member any more", id);
+        return refuse_two(text, &node->id, &other->id);
+    }
+    return COMMAND_DONE;
+}
+
 int nodes_check_scope(const struct session *session, const struct labels *labels)
 {
     const struct signer *signer = &session->signer;

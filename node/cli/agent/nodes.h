@@ -18,6 +18,9 @@ int nodes_check_scope(const struct session *session, const struct labels *labels
 
 // The record in force, one serial up, to be changed and signed. It points into the node.
 struct node_record nodes_record(const struct session *session, const struct directory_node *node);
+// Fails where the text also names another than `node`, be it one of the past whose name it got.
+int nodes_check_unique(const struct directory *directory, const char *text,
+                       const struct directory_node *node) WARN_UNUSED;
 // Appends the envelope that expels the node; the machines it let in stay.
 int nodes_expel(const struct session *session, const struct directory *directory,
                 const struct directory_node *node, bool is_purged, struct buffer *out) WARN_UNUSED;

@@ -113,7 +113,7 @@ static int expel(const struct command_line *line, struct session *session, struc
     if (status != COMMAND_DONE)
         return status;
     bool is_purged = command_line_has(line, "purge");
-    if (is_purged ? node->is_purged : node->is_revoked)
+    if (node->is_revoked && !is_purged)
         return print_failure("%s was expelled before", node->name);
     if (node_id_equal(&node->id, &session->trust.node))
         return print_failure("%s is the node that this command speaks to: run it on another one, or `katydid "
@@ -121,6 +121,8 @@ static int expel(const struct command_line *line, struct session *session, struc
                              node->name);
     struct expelling expelling = {.node = node->name, .is_purged = is_purged};
     status = nodes_check_scope(session, &node->labels);
+    if (status == COMMAND_DONE && is_purged)
+        status = nodes_check_unique(directory, command_line_argument(line, 0), node);
     if (status == COMMAND_DONE)
         status = job_view_each(&session->client, &session->trust, note, &expelling);
     if (status == COMMAND_DONE)

@@ -33,7 +33,7 @@ static bool is_last_claim(const struct known_due *due, const struct known_attemp
 
 // Adds the machines that went down while they ran it. True as soon as there are two.
 static bool add_ended(const struct known_due *due, const struct known_attempt *lost, size_t *count,
-                      struct retry_machine machines[2])
+                      struct retry_machines *machines)
 {
     uint32_t last = known_last_attempt(due);
     assert(*count < 2); // there is room for one more
@@ -42,21 +42,22 @@ static bool add_ended(const struct known_due *due, const struct known_attempt *l
         bool is_silent = attempt->status == LEDGER_OPEN && (attempt == lost || attempt->number < last);
         bool is_lost = (attempt->status == LEDGER_LOST && attempt->has_started) ||
                        (is_silent && is_last_claim(due, attempt));
-        if (is_lost && (!*count || !node_id_equal(&machines[0].id, &attempt->executor)))
-            machines[(*count)++] = (struct retry_machine){attempt->executor, attempt->generation};
+        if (!is_lost || (machines->is_refuted && machines->is_refuted(machines->context, attempt)))
+            continue;
+        if (!*count || !node_id_equal(&machines->ids[0], &attempt->executor))
+            machines->ids[(*count)++] = attempt->executor;
     }
     return *count == 2;
 }
 
 bool retry_ends_machines(const struct known_due *due, const struct known_attempt *lost,
-                         struct retry_machine ret_machines[2])
+                         struct retry_machines *machines)
 {
     size_t count = 0;
-    return add_ended(due, lost, &count, ret_machines);
+    return add_ended(due, lost, &count, machines);
 }
 
-bool retry_has_ended_machines(const struct known *known, int64_t since_ms,
-                              struct retry_machine ret_machines[2])
+bool retry_has_ended_machines(const struct known *known, int64_t since_ms, struct retry_machines *machines)
 {
     size_t count = 0;
     for (size_t i = known->count; i-- > 0;) {
@@ -64,7 +65,7 @@ bool retry_has_ended_machines(const struct known *known, int64_t since_ms,
         const struct known_attempt *lost = due->verdict == LEDGER_LOST ? known_open_attempt(due) : NULL;
         if (due->status == LEDGER_OK)
             return false;
-        if (due->settled_ms >= since_ms && add_ended(due, lost, &count, ret_machines))
+        if (due->settled_ms >= since_ms && add_ended(due, lost, &count, machines))
             return true;
     }
     return false;

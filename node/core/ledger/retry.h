@@ -33,17 +33,18 @@ int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, en
 // The attempt to follow. False: none does; the first attempt of a due time follows nothing.
 bool retry_find(const struct definition *definition, const struct known_due *due, struct retry *ret);
 
-struct retry_machine {
-    struct node_id id;
-    uint64_t generation; // in which it ran the job
+struct retry_machines {
+    // The ledger says that its executor went down, and any member writes there. NULL: it is believed.
+    bool (*is_refuted)(const void *context, const struct known_attempt *attempt);
+    const void *context;
+    struct node_id ids[2]; // filled in
 };
 
 // Did two machines go down, each while it ran this? Then no third one tries: what ends its machine would end
 // one after the other. `lost`: an attempt that is open and lost by now; NULL: none.
 bool retry_ends_machines(const struct known_due *due, const struct known_attempt *lost,
-                         struct retry_machine ret_machines[2]);
+                         struct retry_machines *machines);
 // The same of a job's due times that were settled since then, with none that ended well after them.
-bool retry_has_ended_machines(const struct known *known, int64_t since_ms,
-                              struct retry_machine ret_machines[2]);
+bool retry_has_ended_machines(const struct known *known, int64_t since_ms, struct retry_machines *machines);
 
 #endif

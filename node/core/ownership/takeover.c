@@ -50,6 +50,7 @@ bool takeover_asks(const struct job *job, const struct node_id *id)
 
 static void note_unsent(struct takeovers *takeovers, struct job *job)
 {
+    takeovers->is_urgent |= job->tenure.epoch.number > 1;
     if (job->has_unsent)
         return;
     if (!takeovers->unsent_count)
@@ -251,10 +252,10 @@ static void look_at_waiting(struct takeovers *takeovers)
         takeover_answer_waiting(takeovers, all);
 }
 
-// For more jobs to ask about; and while thousands go round, for the others to have them.
+// For more jobs to ask about; and while thousands of new ones go round, for the others to have them.
 static bool may_wait(const struct takeovers *takeovers)
 {
-    if (gossip_is_flooded(takeovers->fleet->gossip))
+    if (gossip_is_flooded(takeovers->fleet->gossip) && !takeovers->is_urgent)
         return takeovers->self->now_ms < takeovers->flush_ms + TAKEOVER_AGAIN_MS;
     return owner_has_work(takeovers->jobs) && takeovers->self->now_ms < takeovers->flush_ms;
 }
@@ -276,6 +277,7 @@ void takeover_flush(struct takeovers *takeovers)
             job->has_unsent = false;
     }
     takeovers->unsent_count = 0;
+    takeovers->is_urgent = false;
 }
 
 static void ask_again(struct takeovers *takeovers, struct job *job, struct jobs_asked *asked)

@@ -141,6 +141,7 @@ struct takeovers {
     size_t count, capacity;
     uint32_t *unsent; // owned: jobs about which somebody is to be asked, by their index
     size_t unsent_count, unsent_capacity;
+    bool is_urgent;    // one of them has had an owner before
     uint64_t flush_ms; // monotonic: they are asked at the latest then, however many jobs are still in line
     uint64_t again_ms; // monotonic: next look at what is under way
 };

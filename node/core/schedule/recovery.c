@@ -78,7 +78,7 @@ struct plan { // what is to be done about one due time
     enum fate fate;
     bool may_have_run;
     bool ends_machines; // ledger/retry.h
-    struct retry_machine ended[2];
+    struct retry_machines ended;
     bool is_after_loss;
 };
 
@@ -192,8 +192,8 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
         snprintf(reason, sizeof reason, "cancelled before attempt %u started", plan->attempt);
     else if (plan->ends_machines)
         snprintf(reason, sizeof reason, "%.40s and %.40s went down while it ran: not repeated elsewhere",
-                 fleet_node_name(schedule->fleet, &plan->ended[0].id),
-                 fleet_node_name(schedule->fleet, &plan->ended[1].id));
+                 fleet_node_name(schedule->fleet, &plan->ended.ids[0]),
+                 fleet_node_name(schedule->fleet, &plan->ended.ids[1]));
     else if (status == LEDGER_MISSED && start_time_is_over(schedule->jobs, job, &plan->key))
         snprintf(reason, sizeof reason, "its deadline passed before it could start");
     else if (plan->attempt > 1 && plan->fate != FATE_LOST)
@@ -261,16 +261,17 @@ static bool is_undecided(const struct job *job, const struct known_key *key)
     return false;
 }
 
-bool recovery_went_down(const struct schedule *schedule, const struct retry_machine *machines)
+static bool is_refuted(const void *context, const struct known_attempt *attempt)
 {
-    for (size_t i = 0; i < 2; i++) {
-        const struct members_node *member = gossip_find(schedule->fleet->gossip, &machines[i].id);
-        bool has_stayed =
-            member && members_is_trusted(member) && member->generation == machines[i].generation;
-        if (has_stayed || fleet_is_expelled(schedule->fleet, &machines[i].id))
-            return false;
-    }
-    return true;
+    const struct fleet *fleet = context;
+    const struct members_node *member = gossip_find(fleet->gossip, &attempt->executor);
+    bool has_stayed = member && members_is_trusted(member) && member->generation == attempt->generation;
+    return has_stayed || fleet_is_expelled(fleet, &attempt->executor);
+}
+
+struct retry_machines recovery_machines(const struct schedule *schedule)
+{
+    return (struct retry_machines){.is_refuted = is_refuted, .context = schedule->fleet};
 }
 
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct known_due *due)
@@ -309,8 +310,8 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct kn
     if (plan.open)
         plan.fate = judge_attempt(schedule, plan.open);
     plan.may_have_run = plan.fate == FATE_LOST && plan.first_ms <= schedule->self->wall_ms;
-    plan.ends_machines = retry_ends_machines(due, plan.may_have_run ? plan.open : NULL, plan.ended) &&
-                         recovery_went_down(schedule, plan.ended);
+    plan.ended = recovery_machines(schedule);
+    plan.ends_machines = retry_ends_machines(due, plan.may_have_run ? plan.open : NULL, &plan.ended);
     carry_out(schedule, job, due, &plan);
 }
 

@@ -15,7 +15,7 @@ struct job;
 struct known_due;
 struct known_key;
 struct order;
-struct retry_machine;
+struct retry_machines;
 struct schedule;
 
 // Sees to one due time that this node's ledger knows, where that is called for. The job is owned here.
@@ -29,8 +29,7 @@ void recovery_order_job(const struct order *order, char name[NAME_JOB_ROOM]); //
 // Does it name this node, or no nodes at all?
 bool recovery_order_is_for_me(const struct schedule *schedule, const struct order *order);
 
-// The ledger says that these two did, and any member writes there. Not so if one of them is still the process
-// it was, or was expelled.
-bool recovery_went_down(const struct schedule *schedule, const struct retry_machine *machines);
+// Who is still the process it was has not gone down, and who was expelled does not count.
+struct retry_machines recovery_machines(const struct schedule *schedule);
 
 #endif

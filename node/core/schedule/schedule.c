@@ -189,18 +189,17 @@ void schedule_expire(struct schedule *schedule, struct job *job)
 // a new definition counts from its own beginning.
 static bool ends_machines(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    struct retry_machine ended[2];
+    struct retry_machines ended = recovery_machines(schedule);
     char text[200] = "";
     int64_t since_ms =
         MAX_OF(schedule->self->wall_ms - RETRY_PAUSE_MS, stamp_wall_ms(job->row->active->stamp));
     bool is_barred = pending->key.trigger != OCCURRENCE_ORDER && !known_is_backfill(&pending->key) &&
-                     retry_has_ended_machines(&job->known, since_ms, ended) &&
-                     recovery_went_down(schedule, ended);
+                     retry_has_ended_machines(&job->known, since_ms, &ended);
     if (is_barred) {
         snprintf(text, sizeof text,
                  "%.40s and %.40s went down while it ran: it rests for an hour, or until it is run by hand",
-                 fleet_node_name(schedule->fleet, &ended[0].id),
-                 fleet_node_name(schedule->fleet, &ended[1].id));
+                 fleet_node_name(schedule->fleet, &ended.ids[0]),
+                 fleet_node_name(schedule->fleet, &ended.ids[1]));
         schedule_skip(schedule, job, pending, text);
     }
     if (pending->key.trigger < job->slot_count && job->slots[pending->key.trigger].compiled)

@@ -173,6 +173,8 @@ static int walk_items(struct reading *reading, struct walk *walk, sqlite3_stmt *
         series_read(statement, &series);
         if (!is_listed(walk, &series))
             outcome = list(reading, walk, &series);
+        reading->step_count += walk->open_count / 8; // a comparison costs less than a step
+        outcome = count_work(reading, statement, outcome);
         *ret_more = walk->listed_count > walk->query->limit;
         if (walk->sees_all && !*ret_more)
             *APPEND(reading->references, reading->count, reading->capacity) = (struct reading_reference){

@@ -30,7 +30,7 @@ int reading_gather(struct reading *reading, sqlite3_stmt *statement)
     return outcome;
 }
 
-static bool unpack(struct bytes packed, size_t size, struct buffer *out)
+bool reading_unpack(struct bytes packed, size_t size, struct buffer *out)
 {
     if (size > LIMIT_RECORD_SIZE_MAX)
         return false;
@@ -60,7 +60,7 @@ static int fetch(struct reading *reading, int64_t ledger, struct packet **ret_pa
     if (ok)
         memcpy(record.b, id.data, id.size);
     if (ok && size)
-        ok = unpack(stored, size, &envelope);
+        ok = reading_unpack(stored, size, &envelope);
     else if (ok)
         buffer_add(&envelope, stored.data, stored.size);
     sqlite3_reset(statement);

@@ -28,6 +28,9 @@ struct reading {
     bool stopped;        // the sink listens no more
 };
 
+// Appends the envelope of a record that is stored packed, and has this size. False: it is damaged.
+bool reading_unpack(struct bytes packed, size_t size, struct buffer *out);
+
 void reading_deinit(struct reading *reading);
 // Runs a statement whose rows begin with (ledger, position).
 int reading_gather(struct reading *reading, sqlite3_stmt *statement) WARN_UNUSED;

@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-// Kinds as in proto/envelope.h: 64 claim, 66 result, 67 verdict, 68 cursor, 69 segment. Statuses as in
+// Kinds as in proto/envelope.h: 64 claim, 66 result, 67 verdict, 68 cursor. Statuses as in
 // proto/ledger.h: 0 open, 1 to 8 below ok, 9 ok.
 #define SERIES         " job = ?1 AND life = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5 AND cause IS ?6 "
 #define SERIES_COLUMNS " job, life, version, trigger, target, cause, first, last "
@@ -31,8 +31,8 @@
 // little ahead, and what ran does not run again. That nothing ran a false clock cannot know before it is due.
 #define UNBORN " i.last > ?2 + iif(i.kind = 67 AND i.at > ?2 + 120000, 0, 120000) AND i.cause IS NULL "
 
-// Records of the signer ?1, as their envelopes say; log segments are packed, and go with their runs.
-#define SIGNED_BY " (SELECT row FROM ledger WHERE size = 0 AND substr(envelope, 3, 16) = ?1) "
+#define SIGNED_BY                                                                                            \
+    " (SELECT row FROM ledger WHERE signer_of(envelope, size) = ?1) " // writer.c has the function
 
 #define JOB_OF_SEGMENT "(SELECT job FROM item WHERE run = s.run LIMIT 1)"
 
@@ -96,9 +96,8 @@ static const char *const texts[SQL_COUNT] = {
 
     [SQL_PURGE_ITEMS] = "DELETE FROM item WHERE ledger IN" SIGNED_BY,
     [SQL_PURGE_CURSORS] = "DELETE FROM cursor WHERE signer = ?1",
-    [SQL_PURGE_SEGMENTS] = "DELETE FROM segment AS s WHERE " JOB_OF_SEGMENT " IS NULL OR ledger IN" SIGNED_BY,
-    [SQL_PURGE_LEDGER] =
-        "DELETE FROM ledger WHERE kind = 69 AND row NOT IN (SELECT ledger FROM segment) OR row IN" SIGNED_BY,
+    [SQL_PURGE_SEGMENTS] = "DELETE FROM segment WHERE ledger IN" SIGNED_BY,
+    [SQL_PURGE_LEDGER] = "DELETE FROM ledger WHERE row IN" SIGNED_BY,
 
     [SQL_SEGMENT_ADD] = "INSERT INTO segment (ledger, position, run, number) VALUES (?1, ?2, ?3, ?4)",
     [SQL_SEGMENT_DROP] = "DELETE FROM segment WHERE ledger = ?1 AND position = ?2",

@@ -5,6 +5,7 @@
 
 #include "node/core/ledger/row.h"
 #include "node/io/store/packet.h"
+#include "node/io/store/reading.h"
 #include "node/io/store/series.h"
 
 enum { PACK_LEVEL = 1 };
@@ -273,11 +274,29 @@ static int undo(struct database *database, const struct effect_write *write)
     return outcome;
 }
 
+// For SQL, of the columns envelope and size; NULL where it cannot be read.
+static void signer_of(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    struct buffer unpacked = {0};
+    struct envelope envelope;
+    const void *data = sqlite3_value_blob(values[0]);
+    struct bytes record = bytes_of(data, (size_t)sqlite3_value_bytes(values[0]));
+    size_t size = (size_t)sqlite3_value_int64(values[1]);
+    (void)count;
+    if (size && reading_unpack(record, size, &unpacked))
+        record = buffer_view(&unpacked);
+    if (envelope_parse(record, &envelope) == 0)
+        sqlite3_result_blob(context, &envelope.signer, sizeof envelope.signer, SQLITE_TRANSIENT);
+    buffer_deinit(&unpacked);
+}
+
 static int purge(struct database *database, const struct node_id *signer)
 {
     static const enum sql statements[] = {SQL_PURGE_ITEMS, SQL_PURGE_CURSORS, SQL_PURGE_SEGMENTS,
                                           SQL_PURGE_LEDGER};
-    int outcome = 0;
+    int result = sqlite3_create_function(database->connection, "signer_of", 2, SQLITE_UTF8, NULL, signer_of,
+                                         NULL, NULL);
+    int outcome = result == SQLITE_BUSY ? 0 : database_outcome(database, result); // it is there from before
     digests_forget_all(&database->digests);
     for (size_t i = 0; i < COUNT_OF(statements) && !outcome; i++) {
         sqlite3_stmt *statement = database_prepare(database, statements[i]);
