@@ -222,8 +222,11 @@ static void a_cursor_speaks_for_what_it_does_not_name(void **state)
 {
     (void)state;
     struct event_row row = {.kind = EVENT_ROW_CURSOR, .signer = other};
-    row.is.cursor = (struct ledger_cursor){
-        .job = "main/backup", .life = 1, .schedule_version = 1, .decided_ms = minute(50)};
+    row.is.cursor = (struct ledger_cursor){.job = "main/backup",
+                                           .life = 1,
+                                           .schedule_version = 1,
+                                           .decided_ms = minute(50),
+                                           .epoch = {3, holder}};
     learn_row(&room->intake, &row);
     assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS); // so it counts from the holder alone
     row.signer = holder;
@@ -276,6 +279,22 @@ static void what_is_seen_to_long_after_speaks_for_nothing_else(void **state)
     assert_int_equal(job->slots[0].decided_ms, minute(20));
 }
 
+static void a_cursor_of_before_holding_the_job_hides_nothing_that_is_recent(void **state)
+{
+    (void)state;
+    struct event_row row = {.kind = EVENT_ROW_CURSOR, .signer = holder};
+    row.is.cursor = (struct ledger_cursor){.job = "main/backup",
+                                           .life = 1,
+                                           .schedule_version = 1,
+                                           .decided_ms = minute(50),
+                                           .epoch = {1, holder}};
+    learn_row(&room->intake, &row);
+    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    support_room_pass(room, LEARN_OLD_CURSOR_MS);
+    learn_row(&room->intake, &row);
+    assert_int_equal(job->slots[0].decided_ms, minute(50) - LEARN_AHEAD_MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -292,6 +311,7 @@ int main(void)
         TEST(a_cursor_speaks_for_what_it_does_not_name),
         TEST(what_others_do_for_themselves_is_no_concern),
         TEST(what_is_seen_to_long_after_speaks_for_nothing_else),
+        TEST(a_cursor_of_before_holding_the_job_hides_nothing_that_is_recent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

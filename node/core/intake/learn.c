@@ -256,6 +256,15 @@ static void verdict(struct intake *intake, struct job *job, const struct event_r
                  !is_long_after(row) && speaks_for_all(intake, job, &row->signer, verdict->last_due_ms));
 }
 
+// Who holds the job now may have written it when it did not. What is older has a record of its own by now, or
+// had one.
+static bool is_of_holder(const struct intake *intake, const struct job *job, const struct event_row *row)
+{
+    return node_id_equal(&row->signer, &job->tenure.promised.node) &&
+           (ledger_epoch_compare(&row->is.cursor.epoch, &job->tenure.promised) == 0 ||
+            row->is.cursor.decided_ms < intake->self->wall_ms - LEARN_OLD_CURSOR_MS);
+}
+
 // Speaks for due times it does not name, so it counts from this node's own disk and from who holds the job.
 // What others wrote may lie ahead of its last due time: what is that near is decided by records alone.
 static void cursor(struct intake *intake, const struct event_row *row)
@@ -270,7 +279,7 @@ static void cursor(struct intake *intake, const struct event_row *row)
     struct job *job = job_of(intake, &of, &row->signer);
     if (job && is_self(intake, &row->signer) && !intake->self->is_ready)
         raise_cursor(intake, job, &of, cursor->decided_ms, true);
-    else if (job && node_id_equal(&row->signer, &job->tenure.promised.node))
+    else if (job && is_of_holder(intake, job, row))
         raise_cursor(intake, job, &of, cursor->decided_ms - LEARN_AHEAD_MS,
                      speaks_for_all(intake, job, &row->signer, cursor->decided_ms - LEARN_AHEAD_MS));
 }

@@ -16,7 +16,8 @@ struct event_row;
 struct intake;
 
 enum {
-    LEARN_UNMEASURED_MS = 2000,   // by which a clock may be ahead that was not compared yet
+    LEARN_UNMEASURED_MS = 2000,        // by which a clock may be ahead that was not compared yet
+    LEARN_OLD_CURSOR_MS = 3600 * 1000, // from then on its epoch does not matter
     LEARN_OF_ONE_MAX = 2048,      // attempts at one job by one node: a queue and ten minutes of each second
     LEARN_OF_ONE_FEW = 64,        // the same when there are
     LEARN_MANY_COUNT = 64 * 1024, // of all jobs together
