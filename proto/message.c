@@ -423,6 +423,12 @@ static void latest(struct wire *wire, struct arena *arena, void *item)
     wire_check(wire, latest->status <= LEDGER_OK);
 }
 
+static void node(struct wire *wire, struct arena *arena, void *item)
+{
+    (void)arena;
+    wire_bytes(wire, item, NODE_ID_SIZE);
+}
+
 static void told(struct wire *wire, struct arena *arena, struct message_told *told)
 {
     const struct list lists[] = {
@@ -437,6 +443,7 @@ static void told(struct wire *wire, struct arena *arena, struct message_told *to
          .layout = started,
          .is_counted = true},
         LIST(told->latest, told->latest_count, 4 + 8 + 1, MESSAGE_LIST_MAX, latest),
+        LIST(told->away, told->away_count, NODE_ID_SIZE, MESSAGE_AWAY_MAX, node),
     };
     WIRE_NUMBER(wire, told->number, 8);
     wire_bool(wire, &told->done);

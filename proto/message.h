@@ -38,6 +38,7 @@ enum message_type {
 enum {
     MESSAGE_MALFORMED = 1,
     MESSAGE_LIST_MAX = 1024,
+    MESSAGE_AWAY_MAX = 16,
     MESSAGE_STRETCH_MAX = 16,
 };
 
@@ -205,6 +206,8 @@ struct message_told {
     size_t live_count;
     struct message_latest *latest; // in the arena
     size_t latest_count;
+    const struct node_id *away; // may know more and do not answer the teller (with done)
+    size_t away_count;
 };
 int message_told_decode(struct bytes body, struct arena *arena, struct message_told *ret) WARN_UNUSED;
 void message_told_encode(const struct message_told *told, struct buffer *out);

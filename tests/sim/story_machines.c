@@ -455,6 +455,52 @@ static void what_people_sign_at_a_copy_reaches_the_fleet(void **state)
     }
 }
 
+static void a_newcomer_names_who_died_before_it_came(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_with_room(1, 2);
+    const struct sim_job tick = {.name = "tick", .every_ms = SECONDS(10), .work = {"for=300"}};
+    story_define(sim->nodes[0], &tick);
+    sim_run(sim, SECONDS(30));
+    sim_node_power_cut(sim->nodes[1]);
+    sim_run(sim, SECONDS(30));
+    story_admit(sim->nodes[0], 2);
+    sim_node_switch_on(sim->nodes[2]);
+    sim_run(sim, SECONDS(20));
+    struct sim_outcomes outcomes = sim_outcomes_look(sim, sim->nodes[2], "tick", sim_wall_ms(sim));
+    assert_false(outcomes.is_complete);
+    sim_outcomes_deinit(&outcomes);
+    story_end(sim);
+}
+
+static void what_a_copy_ran_passes_through_a_broken_disk(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_with_room(1, 2);
+    const struct sim_job each = {.name = "each",
+                                 .every_ms = HOURS(1),
+                                 .anchor_ms = MINUTES(1),
+                                 .spread = DEFINITION_SPREAD_ALL,
+                                 .work = {"for=300"}};
+    story_define(sim->nodes[0], &each);
+    sim_run(sim, SECONDS(5));
+    struct sim_node *clone = clone_of(sim, sim->nodes[1]);
+    sim_disk_break(&sim->nodes[1]->disk);
+    story_cut(sim, 3, 4);
+    sim_node_switch_on(clone);
+    story_until(sim, "2026-09-22 10:01:05");
+    assert_int_equal(clone->started_count, 1);
+    sim_node_power_cut(sim->nodes[0]); // or the copy would tell it first
+    sim_net_heal_all(sim);
+    story_wait(sim, one_stands_aside, clone, MINUTES(2));
+    sim_node_switch_on(sim->nodes[0]);
+    sim_run(sim, MINUTES(1));
+    sim_node_kill(clone);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(count_results(sim->nodes[0]), 2 + sim->nodes[1]->started_count);
+    story_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -473,6 +519,8 @@ int main(void)
         cmocka_unit_test(what_a_machine_alone_ran_is_not_lost_when_its_copy_goes_on),
         cmocka_unit_test(people_are_told_where_a_copy_is_after_all_machines_moved),
         cmocka_unit_test(what_people_sign_at_a_copy_reaches_the_fleet),
+        cmocka_unit_test(a_newcomer_names_who_died_before_it_came),
+        cmocka_unit_test(what_a_copy_ran_passes_through_a_broken_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,6 @@
 #include "node/core/api/told.h"
 
+#include "gossip/gossip.h"
 #include "node/core/api/api.h"
 #include "node/core/client/answer.h"
 #include "node/core/event.h"
@@ -66,6 +67,15 @@ static void take_story(const struct telling *telling, const struct message_story
     api_row(telling->api, telling->query, &row, telling->from);
 }
 
+// Of members that it knows this node judges for itself.
+static void take_away(struct api *api, uint64_t query, const struct node_id *id)
+{
+    struct answer *answer = answer_find(api->answers, query);
+    const struct directory_node *node = directory_find(&api->self->directory, id);
+    if (answer && node && !node->is_revoked && !gossip_find(api->fleet->gossip, id))
+        answer_unreachable(answer, node->name);
+}
+
 bool told_received(struct api *api, const struct node_id *from, struct bytes body)
 {
     struct arena arena = {0};
@@ -83,6 +93,8 @@ bool told_received(struct api *api, const struct node_id *from, struct bytes bod
             api_live(api, told.number, &told.live[i], told.live_started_ms[i]);
         for (size_t i = 0; i < told.latest_count; i++)
             api_latest(api, told.number, &told.latest[i]);
+        for (size_t i = 0; i < told.away_count; i++)
+            take_away(api, told.number, &told.away[i]);
         if (told.done && (at = find_peer(api, told.number, from)) != SIZE_MAX)
             one_less(api, at, false);
     }

@@ -58,9 +58,9 @@ static void add_peer(struct intake *intake, uint64_t query, const struct node_id
 
 // Would a node that cannot be asked have more to tell? Of one job: if it was a keeper of it. One that was
 // away for so long that the membership forgot it does not count.
-static bool may_know_more(const struct intake *intake, const struct answer *answer, const struct node_id *id)
+static bool may_know_more(const struct intake *intake, const char *name, const struct node_id *id)
 {
-    const struct job *job = answer->job[0] ? jobs_find(intake->jobs, answer->job) : NULL;
+    const struct job *job = name[0] ? jobs_find(intake->jobs, name) : NULL;
     if (!gossip_find(intake->fleet->gossip, id))
         return false;
     return !job || !job->row || job->is_each || owner_may_keep(intake->jobs, job, id);
@@ -91,7 +91,7 @@ static size_t ask_all(struct intake *intake, struct answer *answer, const struct
             (is_for_owner && !node_id_equal(&node->id, &owner)))
             continue;
         if (state == FLEET_DEAD || state == FLEET_UNHEARD) {
-            if (may_know_more(intake, answer, &node->id))
+            if (may_know_more(intake, answer->job, &node->id))
                 answer_unreachable(answer, node->name);
             continue;
         }
@@ -279,6 +279,20 @@ bool ask_row(struct intake *intake, uint64_t query, const struct event_row *row)
     return true;
 }
 
+// Who came after they went has never heard of them, and would take its answer for whole.
+static size_t find_away(const struct intake *intake, const char *job, struct node_id out[MESSAGE_AWAY_MAX])
+{
+    const struct members *members = gossip_members(intake->fleet->gossip);
+    size_t count = 0;
+    for (size_t i = 0; i < members->count && count < MESSAGE_AWAY_MAX; i++) {
+        const struct members_node *member = members->nodes[i];
+        if (member->state != MEMBERS_LEFT && !members_is_trusted(member) &&
+            may_know_more(intake, job, &member->id))
+            out[count++] = member->id;
+    }
+    return count;
+}
+
 bool ask_rows_done(struct intake *intake, uint64_t query, bool failed)
 {
     struct ask_question *question = find_question(intake, query);
@@ -287,7 +301,9 @@ bool ask_rows_done(struct intake *intake, uint64_t query, bool failed)
     tell_held(intake, question);
     struct run_id live[LIMIT_RUNNING_COUNT_MAX];
     int64_t started_ms[LIMIT_RUNNING_COUNT_MAX];
-    struct message_told told = {.done = true, .live = live, .live_started_ms = started_ms};
+    struct node_id away[MESSAGE_AWAY_MAX];
+    struct message_told told = {.done = true, .live = live, .live_started_ms = started_ms, .away = away};
+    told.away_count = find_away(intake, question->job, away);
     for (size_t i = 0; i < intake->runs->count && told.live_count < COUNT_OF(live); i++) {
         const struct run *run = intake->runs->items[i];
         if (run->state != RUN_RUNNING || (question->job[0] && strcmp(question->job, run->job) != 0))

@@ -50,6 +50,21 @@ static bool is_of_table(const struct intake *intake, const struct event_row *row
     return job && life <= job->life + lives_ahead;
 }
 
+// What a copy of this node hands over before its disk is erased is this node's own from then on: where the
+// disk here keeps nothing, it waits in memory for those that do.
+static void pass_on(const struct learning *learning, const struct event_row *row)
+{
+    const struct self *self = learning->intake->self;
+    const char *job = row_job(row);
+    const struct replication *keep = &learning->intake->ledger->replication;
+    bool is_new =
+        !row->index && self->storage == EVENT_STORAGE_FAILED && node_id_equal(learning->from, &self->id);
+    for (size_t i = 0; is_new && i < keep->count; i++)
+        is_new = !hash_equal(&keep->items[i].id, &row->record);
+    if (is_new)
+        replication_record(learning->intake->ledger, &row->record, row->envelope, &job, 1);
+}
+
 static void learn_item(void *context, const struct event_row *row)
 {
     struct learning *learning = context;
@@ -62,6 +77,7 @@ static void learn_item(void *context, const struct event_row *row)
     if (learning->is_segment)
         return;
     learn_row(learning->intake, row);
+    pass_on(learning, row);
     if (node_id_equal(learning->from, &row->signer))
         anti_entropy_told(learning->intake->ledger, row_job(row), &row->signer);
     if (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_VERDICT)

@@ -74,13 +74,14 @@ static size_t count_checks(const struct ledger *ledger, const struct node_id *fr
     return count;
 }
 
-// A disk that takes nothing lacks nothing: who offers asks again.
+// A disk that takes nothing lacks nothing: who offers asks again. But for a copy of this node, which may be
+// erased before that, and can tell nobody else.
 bool anti_entropy_offered(struct ledger *ledger, const struct node_id *from, struct bytes body)
 {
     struct message_offer offer;
     if (message_offer_decode(body, &offer))
         return false;
-    if (ledger->self->storage != EVENT_STORAGE_OK ||
+    if ((ledger->self->storage != EVENT_STORAGE_OK && !node_id_equal(from, &ledger->self->id)) ||
         count_checks(ledger, from) >= ANTI_ENTROPY_LOOK_COUNT_MAX)
         return true;
     const struct anti_entropy_look look = {
