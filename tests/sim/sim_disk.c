@@ -3,6 +3,7 @@
 #include "node/io/store/lookup.h"
 #include "node/io/store/writer.h"
 #include "tests/sim/sim_node.h"
+#include "tests/sim/sim_show.h"
 
 enum {
     COMMIT_MIN_MS = 1,
@@ -13,8 +14,31 @@ enum {
     BALLAST_BYTES = 1024 * 1024,
 };
 
+static void show(const struct sim_node *node, const struct effect_write *write)
+{
+    struct buffer copy = {0};
+    char after[32];
+    if (write->kind == EFFECT_WRITE_UNDO) {
+        sim_time_text(write->after_ms, after);
+        sim_say(node->sim, "%s: undoes %s after %s", node->identity->name, *write->job ? write->job : "all",
+                after);
+    }
+    if (write->kind != EFFECT_WRITE_LEDGER)
+        return;
+    buffer_add(&copy, write->envelope.data, write->envelope.size);
+    struct packet *packet = packet_new(&copy, &write->record);
+    for (size_t i = 0; packet && i < packet->count; i++) {
+        struct event_row row;
+        packet_row(packet, i, &row);
+        sim_show_item(node, &row);
+    }
+    packet_release(packet);
+}
+
 static void perform(struct sim_disk *disk, const struct effect_write *write)
 {
+    if (disk->node->sim->is_loud)
+        show(disk->node, write);
     int outcome = writer_perform(&disk->database, write);
     assert(outcome == 0);
 }

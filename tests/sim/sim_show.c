@@ -2,6 +2,7 @@
 
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
+#include "node/core/ledger/row.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/state.h"
 #include "proto/ids.h"
@@ -45,6 +46,21 @@ static void show_job(const struct sim *sim, struct sim_node *node, const struct 
         fprintf(stderr, ", asked %s%s", name_of(sim, &job->asked[i].id),
                 job->asked[i].answered ? " (answered)" : "");
     fprintf(stderr, "%s%s\n", job->problem ? ", " : "", job->problem ? job->problem : "");
+}
+
+void sim_show_item(const struct sim_node *node, const struct event_row *row)
+{
+    const struct ledger_occurrence *of = row_occurrence(row);
+    char first[32], last[32], written[32];
+    const char *what = row->kind == EVENT_ROW_RESULT    ? ledger_status_text(row->is.result.status)
+                       : row->kind == EVENT_ROW_VERDICT ? row->is.verdict.reason
+                       : of                             ? "claim"
+                                                        : "cursor";
+    sim_time_text(of ? of->due_ms : row_last_due_ms(row), first);
+    sim_time_text(row_last_due_ms(row), last);
+    sim_time_text(row_written_ms(row), written);
+    sim_say(node->sim, "%s: stores %s %s .. %s, by %s at %s: %s", node->identity->name, row_job(row), first,
+            last, name_of(node->sim, &row->signer), written, what);
 }
 
 void sim_show(struct sim *sim)

@@ -2,8 +2,12 @@
 #ifndef TESTS_SIM_SIM_SHOW_H
 #define TESTS_SIM_SIM_SHOW_H
 
+struct event_row;
 struct sim;
+struct sim_node;
 
 void sim_show(struct sim *sim);
+void sim_show_item(const struct sim_node *node,
+                   const struct event_row *row); // of the ledger, as it is stored
 
 #endif
