@@ -60,6 +60,8 @@ size_t ports_load_seeds(int directory, struct address *ret_seeds, size_t room)
     size_t count = 0;
     int file = openat(directory, "seeds", O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     FILE *lines = file < 0 ? NULL : fdopen(file, "r");
+    if (!lines && file >= 0)
+        close(file);
     if (!lines)
         return 0;
     while (count < room && fgets(line, sizeof line, lines)) {

@@ -96,7 +96,7 @@ static void what_lay_in_its_place_is_put_aside_and_not_written_to(void **state)
     assert_int_equal(symlinkat(fixture.path, dir.net, STORE_FILE), 0);
     give_birth();
     assert_true(S_ISREG(look_at(dir.net, STORE_FILE).st_mode));
-    assert_true(S_ISLNK(look_at(dir.net, "former.db").st_mode));
+    assert_true(S_ISLNK(look_at(dir.net, "former-1.db").st_mode));
     assert_int_equal(access(fixture.path, F_OK), -1);
 }
 
@@ -115,6 +115,20 @@ static void seeds_are_lines_of_numeric_addresses(void **state)
     assert_int_equal(seeds[2].port, 3);
 }
 
+static void nothing_that_was_put_aside_before_is_lost(void **state)
+{
+    (void)state;
+    assert_int_equal(symlinkat("1", dir.net, "former-1.db"), 0);
+    assert_int_equal(symlinkat("22", dir.net, "former-2.db-wal"), 0);
+    assert_int_equal(symlinkat("333", dir.net, STORE_FILE), 0);
+    assert_int_equal(symlinkat("4444", dir.net, STORE_FILE "-wal"), 0);
+    give_birth();
+    assert_int_equal(look_at(dir.net, "former-1.db").st_size, 1);
+    assert_int_equal(look_at(dir.net, "former-2.db-wal").st_size, 2);
+    assert_int_equal(look_at(dir.net, "former-3.db").st_size, 3);
+    assert_int_equal(look_at(dir.net, "former-3.db-wal").st_size, 4);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -123,6 +137,7 @@ int main(void)
         TEST(the_network_process_gets_what_is_its_own),
         TEST(what_lay_in_its_place_is_put_aside_and_not_written_to),
         TEST(seeds_are_lines_of_numeric_addresses),
+        TEST(nothing_that_was_put_aside_before_is_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

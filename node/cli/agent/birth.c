@@ -102,15 +102,36 @@ static void make_ballasts(const struct agent_dir *dir)
     }
 }
 
+static bool is_there(int directory, const char *name)
+{
+    struct stat status;
+    return fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+static int rename_any(int directory, const char *from, const char *to)
+{
+    return renameat(directory, from, directory, to) == 0 || errno == ENOENT ? 0 : -errno;
+}
+
+// Of a node whose runner/ was removed: its history may be wanted.
+static int put_store_aside(int directory)
+{
+    char file[32], log[sizeof file + 4];
+    unsigned number = 0;
+    do {
+        snprintf(file, sizeof file, "former-%u.db", ++number);
+        snprintf(log, sizeof log, "%s-wal", file);
+    } while (is_there(directory, file) || is_there(directory, log));
+    int error = rename_any(directory, STORE_FILE, file);
+    return error ? error : rename_any(directory, STORE_FILE "-wal", log);
+}
+
 static int save_store(const struct agent_dir *dir, const struct birth_records *records)
 {
     int error = make_store(dir, records);
-    if (error)
-        return error;
-    // Of a node whose runner/ was removed: its history may be wanted.
-    renameat(dir->net, STORE_FILE, dir->net, "former.db");
-    renameat(dir->net, STORE_FILE "-wal", dir->net, "former.db-wal");
-    return hand_over(dir, STORE_FILE);
+    if (!error)
+        error = put_store_aside(dir->net);
+    return error ? error : hand_over(dir, STORE_FILE);
 }
 
 // The folder belongs to the network process: what lies there under that name may be a trap, and is not
