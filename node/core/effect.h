@@ -48,6 +48,7 @@ struct effect_write {
     struct node_id signer;
     struct bytes envelope;
     bool is_foreign; // LEDGER: another node says it, and may say too much
+    bool is_sequel;  // of the write before it: the disk keeps both or neither
     struct event_story story;
     const char *key; // META
     struct bytes value;

@@ -288,7 +288,8 @@ void sim_disk_thaw(struct sim_disk *disk)
 
 void sim_disk_write(struct sim_disk *disk, const struct effect_write *write)
 {
-    request_add(&disk->gathered, request_new_write(write));
+    bool is_begun = write->is_sequel && !disk->gathered.first; // what it belongs to
+    request_add(is_begun ? &disk->under_way : &disk->gathered, request_new_write(write));
     begin_work(disk);
 }
 

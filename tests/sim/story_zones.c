@@ -263,6 +263,38 @@ static void what_lies_before_a_claim_is_not_skipped_while_the_zone_is_read(void 
     story_end(sim);
 }
 
+// Seed 1050003532. On its own disk a claim speaks for all that was due before it.
+static void a_power_cut_does_not_part_a_claim_from_the_verdict_before_it(void **state)
+{
+    (void)state;
+    static int64_t due_ms[60];
+    struct sim *sim = story_begin(6, 1, "2026-09-22 10:00:00");
+    struct sim_node *node = sim->nodes[0];
+    struct sim_job job = in_berlin("job");
+    for (size_t i = 0; i < COUNT_OF(due_ms); i++)
+        due_ms[i] = story_time("2026-09-22 10:00:00") + (int64_t)i * 15000;
+    job.cron = "*/15 * * * * *";
+    job.due_ms = due_ms;
+    job.due_count = COUNT_OF(due_ms);
+    node->disk.min_ms = node->disk.max_ms = 100;
+    sim_runner_set_zones(&node->runner, "");
+    story_define(node, &job);
+    story_until(sim, "2026-09-22 10:01:01");
+    sim_runner_set_zones(&node->runner, NULL);
+    while (!story_starts(sim, "job"))
+        sim_run(sim, 1);
+    node->disk.min_ms = node->disk.max_ms = 5000; // what is not under way yet
+    sim_run(sim, 150);
+    sim_disk_fill(&node->disk, true); // and is lost for certain
+    sim_node_power_cut(node);
+    sim_disk_fill(&node->disk, false);
+    node->disk.min_ms = node->disk.max_ms = 5;
+    sim_node_switch_on(node);
+    story_until(sim, "2026-09-22 10:03:10");
+    assert_true(story_count(node, "job", LEDGER_BLOCKED) > 0);
+    story_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -272,6 +304,7 @@ int main(void)
         cmocka_unit_test(a_claim_for_any_node_settles_nothing_of_each),
         cmocka_unit_test(where_nobody_knows_the_zone_people_are_told),
         cmocka_unit_test(what_lies_before_a_claim_is_not_skipped_while_the_zone_is_read),
+        cmocka_unit_test(a_power_cut_does_not_part_a_claim_from_the_verdict_before_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

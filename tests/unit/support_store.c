@@ -262,6 +262,14 @@ void support_store_reload(struct support_store *fixture, struct support_rows *re
     assert_false(ret_rows->failed);
 }
 
+void support_store_cursor(struct support_store *fixture, uint8_t signer, int64_t decided_ms, uint64_t epoch)
+{
+    struct buffer body = {0};
+    struct ledger_cursor cursor = support_cursor("a", decided_ms, epoch);
+    ledger_cursors_encode(&cursor, 1, &body);
+    support_store_sign(fixture, signer, ENVELOPE_CURSOR, &body);
+}
+
 void support_store_crowd(struct support_store *fixture, int64_t since_ms)
 {
     for (int64_t i = 0; i < SUPPORT_CROWD; i++) {

@@ -62,6 +62,8 @@ struct hash support_store_sign(struct support_store *fixture, uint8_t signer, en
                                struct buffer *body);
 void support_store_claim(struct support_store *fixture, const struct ledger_claim *claim);
 void support_store_result(struct support_store *fixture, const struct ledger_result *result);
+void support_store_cursor(struct support_store *fixture, uint8_t signer, int64_t decided_ms,
+                          uint64_t epoch); // of job a
 // So many runs of another job from then on that nothing older is loaded for being among the newest.
 void support_store_crowd(struct support_store *fixture, int64_t since_ms);
 

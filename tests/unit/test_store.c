@@ -98,32 +98,24 @@ static void a_meta_value_is_replaced_and_an_empty_one_forgotten(void **state)
     support_rows_deinit(&rows);
 }
 
-static void put_cursor(uint8_t signer, int64_t decided_ms, uint64_t epoch)
-{
-    struct buffer body = {0};
-    struct ledger_cursor cursor = support_cursor("a", decided_ms, epoch);
-    ledger_cursors_encode(&cursor, 1, &body);
-    support_store_sign(fixture, signer, ENVELOPE_CURSOR, &body);
-}
-
 static void only_cursors_that_no_other_covers_are_loaded(void **state)
 {
     (void)state;
     struct support_rows rows;
-    put_cursor(1, 1000, 1);
-    put_cursor(1, 3000, 1);
-    put_cursor(1, 2000, 1); // covered when it came
-    put_cursor(2, 500, 9);  // somebody else's
+    support_store_cursor(fixture, 1, 1000, 1);
+    support_store_cursor(fixture, 1, 3000, 1);
+    support_store_cursor(fixture, 1, 2000, 1); // covered when it came
+    support_store_cursor(fixture, 2, 500, 9);  // somebody else's
     support_store_reload(fixture, &rows);
     assert_int_equal(rows.count, 2);
     assert_int_equal(rows.rows[0].is.cursor.decided_ms, 3000);
     assert_int_equal(rows.rows[1].is.cursor.decided_ms, 500);
     support_rows_deinit(&rows);
-    put_cursor(1, 2500, 2); // less decided, but a higher epoch: both are needed
+    support_store_cursor(fixture, 1, 2500, 2); // less decided, but a higher epoch: both are needed
     support_store_reload(fixture, &rows);
     assert_int_equal(rows.count, 3);
     support_rows_deinit(&rows);
-    put_cursor(1, 3000, 3); // covers both
+    support_store_cursor(fixture, 1, 3000, 3); // covers both
     support_store_reload(fixture, &rows);
     assert_int_equal(rows.count, 2);
     support_rows_deinit(&rows);
@@ -416,36 +408,6 @@ static void what_was_written_for_times_that_never_were_is_undone(void **state)
     assert_int_equal(count_rows(&ours) + count_rows(&theirs), 0);
 }
 
-static void a_cursor_that_counts_on_what_is_undone_goes_with_it(void **state)
-{
-    (void)state;
-    struct buffer body = {0};
-    struct support_rows rows;
-    const struct ledger_verdict missed = {
-        .occurrence = support_due("a", SUPPORT_WALL_MS),
-        .last_due_ms = SUPPORT_WALL_MS + 100 * MINUTE_MS, // most of it has not come
-        .count = 101,
-        .status = LEDGER_MISSED,
-        .reason = "no node up",
-        .at_ms = SUPPORT_WALL_MS + 100 * MINUTE_MS,
-    };
-    struct effect_write write = {
-        .kind = EFFECT_WRITE_UNDO, .job = "", .after_ms = SUPPORT_WALL_MS + 40 * MINUTE_MS};
-    ledger_verdicts_encode(&missed, 1, &body);
-    support_store_sign(fixture, 1, ENVELOPE_VERDICT, &body);
-    put_cursor(1, SUPPORT_WALL_MS + MINUTE_MS, 2);
-    put_cursor(2, SUPPORT_WALL_MS - MINUTE_MS, 1);
-    struct ledger_occurrence next = support_due("a", SUPPORT_WALL_MS);
-    next.life = 3; // the job was deleted and made anew
-    struct ledger_result result = support_result(&next, LEDGER_OK);
-    support_store_result(fixture, &result);
-    support_store_write(fixture, &write);
-    support_store_reload(fixture, &rows);
-    assert_int_equal(support_rows_count(&rows, EVENT_ROW_CURSOR), 1);
-    assert_int_equal(rows.rows[0].is.cursor.decided_ms, SUPPORT_WALL_MS - MINUTE_MS);
-    support_rows_deinit(&rows);
-}
-
 static void retention_drops_old_ended_runs_with_their_output(void **state)
 {
     (void)state;
@@ -657,6 +619,23 @@ static void the_same_record_twice_is_kept_once(void **state)
     support_rows_deinit(&rows);
 }
 
+static void a_write_and_its_sequels_are_one_transaction(void **state)
+{
+    (void)state;
+    static const uint8_t large[100 * 1024];
+    struct event event;
+    for (int i = 0; i < 6; i++) {
+        struct effect_write write = {.kind = EFFECT_WRITE_META,
+                                     .key = "k",
+                                     .value = bytes_of(large, sizeof large),
+                                     .is_sequel = i > 0 && i < 4};
+        support_store_write(fixture, &write);
+    }
+    while (!fixture->settled)
+        support_store_wait(fixture, &event);
+    assert_int_equal(fixture->settled, 4);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
@@ -675,7 +654,6 @@ int main(void)
         TEST(segments_come_by_index_however_they_arrived),
         TEST(the_story_of_a_job_includes_lines_of_no_job),
         TEST(what_was_written_for_times_that_never_were_is_undone),
-        TEST(a_cursor_that_counts_on_what_is_undone_goes_with_it),
         TEST(retention_drops_old_ended_runs_with_their_output),
         TEST(a_long_history_is_dropped_in_parts),
         TEST(a_missed_week_goes_when_all_of_it_is_old),
@@ -686,6 +664,7 @@ int main(void)
         TEST(closing_amid_an_answer_nobody_takes_does_not_hang),
         TEST(closing_settles_what_was_handed_over),
         TEST(the_same_record_twice_is_kept_once),
+        TEST(a_write_and_its_sequels_are_one_transaction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

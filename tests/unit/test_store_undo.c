@@ -109,6 +109,56 @@ static void a_purge_finds_its_signer_in_packed_output(void **state)
     }
 }
 
+// Seeds 1050002401, 1050006256. The core learns from what comes; history must show the same.
+static void a_record_that_comes_again_brings_back_what_was_undone_of_it(void **state)
+{
+    (void)state;
+    const struct effect_query all = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "", .limit = 100};
+    const struct ledger_occurrence a = support_due("a", SUPPORT_WALL_MS),
+                                   b = support_due("b", SUPPORT_WALL_MS);
+    const struct ledger_claim claims[] = {support_claim(&a), support_claim(&b)};
+    for (int round = 0; round < 2; round++) {
+        struct support_rows rows;
+        struct buffer body = {0};
+        ledger_claims_encode(claims, 2, &body);
+        support_store_sign(fixture, 1, ENVELOPE_CLAIM, &body);
+        support_store_ask(fixture, &all, &rows);
+        assert_int_equal(rows.count, 2);
+        support_rows_deinit(&rows);
+        support_store_write(fixture, &(struct effect_write){.kind = EFFECT_WRITE_UNDO, .job = "main/a"});
+    }
+}
+
+static void a_cursor_that_counts_on_what_is_undone_goes_with_it(void **state)
+{
+    (void)state;
+    struct buffer body = {0};
+    struct support_rows rows;
+    const struct ledger_verdict missed = {
+        .occurrence = support_due("a", SUPPORT_WALL_MS),
+        .last_due_ms = SUPPORT_WALL_MS + 100 * MINUTE_MS, // most of it has not come
+        .count = 101,
+        .status = LEDGER_MISSED,
+        .reason = "no node up",
+        .at_ms = SUPPORT_WALL_MS + 100 * MINUTE_MS,
+    };
+    struct effect_write write = {
+        .kind = EFFECT_WRITE_UNDO, .job = "", .after_ms = SUPPORT_WALL_MS + 40 * MINUTE_MS};
+    ledger_verdicts_encode(&missed, 1, &body);
+    support_store_sign(fixture, 1, ENVELOPE_VERDICT, &body);
+    support_store_cursor(fixture, 1, SUPPORT_WALL_MS + MINUTE_MS, 2);
+    support_store_cursor(fixture, 2, SUPPORT_WALL_MS - MINUTE_MS, 1);
+    struct ledger_occurrence next = support_due("a", SUPPORT_WALL_MS);
+    next.life = 3; // the job was deleted and made anew
+    struct ledger_result result = support_result(&next, LEDGER_OK);
+    support_store_result(fixture, &result);
+    support_store_write(fixture, &write);
+    support_store_reload(fixture, &rows);
+    assert_int_equal(support_rows_count(&rows, EVENT_ROW_CURSOR), 1);
+    assert_int_equal(rows.rows[0].is.cursor.decided_ms, SUPPORT_WALL_MS - MINUTE_MS);
+    support_rows_deinit(&rows);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
@@ -117,6 +167,8 @@ int main(void)
         TEST(a_purge_takes_what_one_signed_and_nothing_else),
         TEST(due_times_that_all_overlap_keep_no_query_busy),
         TEST(a_purge_finds_its_signer_in_packed_output),
+        TEST(a_record_that_comes_again_brings_back_what_was_undone_of_it),
+        TEST(a_cursor_that_counts_on_what_is_undone_goes_with_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -24,6 +24,7 @@ struct batch { // items signed together
     const void *items;
     size_t count;
     size_t item_size;
+    bool is_sequel; // a claim speaks for all before it, so it must not outlive the verdict on that
 };
 
 // How many of the items, from the first on, one record takes: as many as there is room for in the list of
@@ -85,6 +86,7 @@ static uint64_t write_record(struct runs *runs, const struct batch *batch, const
     struct record_id id = envelope_sign(&runs->self->signer, kind, buffer_view(body), &envelope);
     const struct effect_write write = {.kind = EFFECT_WRITE_LEDGER,
                                        .class = EFFECT_WRITE_MUST,
+                                       .is_sequel = batch->is_sequel,
                                        .record = id.hash,
                                        .record_kind = (uint8_t)kind,
                                        .signer = runs->self->id,
@@ -103,6 +105,7 @@ static uint64_t write_record(struct runs *runs, const struct batch *batch, const
         for (size_t at = 0; at < flushed->field##_count;) {                                                  \
             struct buffer body = {0};                                                                        \
             struct batch batch = {.kind = (envelope_kind),                                                   \
+                                  .is_sequel = ticket != 0,                                                  \
                                   .items = &flushed->field##s[at],                                           \
                                   .count = flushed->field##_count - at,                                      \
                                   .item_size = sizeof *flushed->field##s};                                   \

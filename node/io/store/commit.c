@@ -117,7 +117,7 @@ static int settle_part(struct commit *commit, struct request_list *writes)
 
 static void take_part(struct request_list *writes, struct request_list *part)
 {
-    for (size_t bytes = 0; writes->first && bytes < COMMIT_PART_BYTES;) {
+    for (size_t bytes = 0; writes->first && (bytes < COMMIT_PART_BYTES || writes->first->write.is_sequel);) {
         struct request *request = request_take(writes);
         bytes += request->size_bytes;
         request_add(part, request);

@@ -62,8 +62,9 @@ static const char *const texts[SQL_COUNT] = {
     [SQL_LEDGER_DROP_CURSORS] =
         "DELETE FROM ledger WHERE kind = 68 AND row NOT IN (SELECT ledger FROM cursor)",
 
-    [SQL_ITEM_ADD] = "INSERT INTO item (ledger, position, kind, run, count, step, status, at," SERIES_COLUMNS
-                     ") VALUES (?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
+    [SQL_ITEM_ADD] =
+        "INSERT OR IGNORE INTO item (ledger, position, kind, run, count, step, status, at," SERIES_COLUMNS
+        ") VALUES (?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
     [SQL_ITEM_DROP] = "DELETE FROM item WHERE ledger = ?1 AND position = ?2",
     [SQL_CAUSE_MOMENT] = "SELECT first FROM item WHERE cause = ?6 AND" SERIES "LIMIT 1",
 

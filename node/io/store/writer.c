@@ -4,6 +4,7 @@
 #include <zstd.h>
 
 #include "node/core/ledger/row.h"
+#include "node/io/store/job_records.h"
 #include "node/io/store/packet.h"
 #include "node/io/store/reading.h"
 #include "node/io/store/series.h"
@@ -77,8 +78,10 @@ static int add_item(struct database *database, const struct packet *packet, size
     database_bind_number(statement, 14, (int64_t)MAX_OF(item.step_ms, 1));
     database_bind_number(statement, 15, item.status);
     database_bind_number(statement, 16, item.at_ms);
-    digests_forget(&database->digests, item.series.first.job);
-    return database_run(database, statement);
+    outcome = database_run(database, statement);
+    if (sqlite3_changes(database->connection))
+        digests_forget(&database->digests, item.series.first.job);
+    return outcome;
 }
 
 static void bind_cursor(sqlite3_stmt *statement, const struct ledger_cursor *cursor,
@@ -166,10 +169,15 @@ static int add_whole(struct database *database, const struct packet *packet, int
     return outcome;
 }
 
+static bool has_items(const struct packet *packet)
+{
+    return packet->envelope.kind != ENVELOPE_CURSOR && packet->envelope.kind != ENVELOPE_SEGMENT;
+}
+
 // What an order or event caused has no due time.
 static bool is_welcome(struct database *database, const struct packet *packet)
 {
-    bool is_welcome = packet->envelope.kind == ENVELOPE_CURSOR || packet->envelope.kind == ENVELOPE_SEGMENT;
+    bool is_welcome = !has_items(packet);
     for (size_t i = 0; !is_welcome && i < packet->count; i++) {
         struct item item;
         item_of(packet, i, &item);
@@ -201,6 +209,9 @@ static int add_ledger(struct database *database, const struct effect_write *writ
     if (!outcome && ledger && write->is_foreign && !is_welcome(database, packet)) {
         outcome = drop_whole(database, ledger);
         ledger = 0;
+    } else if (!outcome && !ledger && has_items(packet)) {
+        // Some of it may have been undone here. The core has just learnt all of it again.
+        outcome = job_records_row(database, packet->record.b, &ledger);
     }
     for (size_t i = 0; ledger && i < packet->count && !outcome; i++)
         outcome = add_part(database, packet, i, ledger);
