@@ -175,6 +175,40 @@ static void a_stranger_shows_who_it_is_and_nothing_else(void **state)
     support_record_deinit(&job);
 }
 
+static bool leads_to_purge(struct buffer envelope)
+{
+    struct intake_note note;
+    support_room_forget(room);
+    assert_int_equal(give((struct support_record){.envelope = envelope}, INTAKE_PEER, &note), 0);
+    return support_room_next(room, EFFECT_STORE)->is.write.kind == EFFECT_WRITE_PURGE;
+}
+
+// Alice had moved the node to where Carol has the say, and that is heard last.
+static void a_purge_that_comes_into_force_later_is_carried_out_then(void **state)
+{
+    (void)state;
+    struct buffer grant = {0}, body = {0}, purge = {0};
+    struct scope scope = support_scope_all();
+    scope.labels = (struct labels){&(const struct label){"site", "berlin"}, 1};
+    const struct envelope_signer carol = support_signer(&room->paper.trust.fleet, SUPPORT_CAROL);
+    const struct node_record record = {.node_key = support_signer(NULL, OTHER).key,
+                                       .name = "stolen",
+                                       .labels = scope.labels,
+                                       .weight = 100,
+                                       .serial = 3,
+                                       .authority_number = 3,
+                                       .is_expelled = true,
+                                       .is_purged = true};
+    (void)support_room_meet(room, OTHER, NULL);
+    support_trust_entry(&room->paper.trust, support_operator(SUPPORT_CAROL, &scope), &grant);
+    assert_false(leads_to_purge(grant));
+    node_record_encode(&record, &body);
+    envelope_sign(&carol, ENVELOPE_NODE, buffer_view(&body), &purge);
+    buffer_deinit(&body);
+    assert_false(leads_to_purge(purge));
+    assert_true(leads_to_purge(support_sign_node(&room->paper.alice, OTHER, &scope.labels, 2, 3).bytes));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -187,6 +221,7 @@ int main(void)
         SUPPORT_ROOM_TEST(a_job_that_a_peer_tells_of_is_in_force),
         SUPPORT_ROOM_TEST(a_list_is_taken_as_far_as_it_is_good),
         SUPPORT_ROOM_TEST(a_stranger_shows_who_it_is_and_nothing_else),
+        SUPPORT_ROOM_TEST(a_purge_that_comes_into_force_later_is_carried_out_then),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

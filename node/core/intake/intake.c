@@ -112,7 +112,11 @@ static int take_authority(struct intake *intake, const struct envelope *envelope
 static void follow_purge(struct intake *intake, const struct record_id *id)
 {
     const struct directory_record *record = directory_find_record(&intake->self->directory, id);
-    if (!record || !record->is_expelling || !record->body.node.is_purged)
+    if (!record || record->kind != ENVELOPE_NODE)
+        return;
+    // It may as well be the labels that bring an earlier purge into its signer's scope.
+    const struct directory_node *node = directory_find(&intake->self->directory, &record->subject);
+    if (!node || !node->is_purged)
         return;
     const struct effect_write write = {
         .kind = EFFECT_WRITE_PURGE, .class = EFFECT_WRITE_MUST, .signer = record->subject};
