@@ -295,3 +295,9 @@ int client_ask(struct client *client, const struct control_request *request, enu
                : print_failure("the agent does not tell what it was asked for; are agent and command of one "
                                "version?");
 }
+
+int client_ask_self(struct client *client, struct control_reply *ret_reply)
+{
+    const struct control_request request = {.kind = CONTROL_STATUS, .local = true};
+    return client_ask(client, &request, CONTROL_REPLY_STATUS, ret_reply);
+}

@@ -48,5 +48,7 @@ int client_tell(struct client *client, const struct control_request *request);
 // there was one, whatever exit status the agent gave; all that is to be said is said on stderr.
 int client_ask(struct client *client, const struct control_request *request, enum control_reply_kind kind,
                struct control_reply *ret_reply);
+// The status of the agent alone, which asks no other node for it.
+int client_ask_self(struct client *client, struct control_reply *ret_reply);
 
 #endif

@@ -70,8 +70,7 @@ static int take_time(struct client *client, struct signer *signer)
 {
     struct control_reply reply;
     int64_t own_ms = clock_wall_ms();
-    int status = client_ask(client, &(struct control_request){.kind = CONTROL_STATUS, .local = true},
-                            CONTROL_REPLY_STATUS, &reply);
+    int status = client_ask_self(client, &reply);
     if (status != COMMAND_DONE)
         return status;
     int64_t agent_ms = reply.is.status.wall_ms;

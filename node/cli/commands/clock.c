@@ -69,8 +69,7 @@ static void print_clock(const struct command_line *line, const struct control_st
 static int show(const struct command_line *line, struct client *client)
 {
     struct control_reply reply;
-    int status = client_ask(client, &(struct control_request){.kind = CONTROL_STATUS, .local = true},
-                            CONTROL_REPLY_STATUS, &reply);
+    int status = client_ask_self(client, &reply);
     if (status == COMMAND_DONE)
         print_clock(line, &reply.is.status);
     return status; // problems of other kinds are the business of `status`
@@ -81,8 +80,7 @@ static int trust(const struct command_line *line, struct client *client)
     struct control_request request = {.kind = CONTROL_CLOCK_TRUST};
     struct control_reply reply;
     char node[NAME_ROOM] = "";
-    if (client_ask(client, &(struct control_request){.kind = CONTROL_STATUS, .local = true},
-                   CONTROL_REPLY_STATUS, &reply) == COMMAND_DONE)
+    if (client_ask_self(client, &reply) == COMMAND_DONE)
         snprintf(node, sizeof node, "%s", reply.is.status.node_name);
     request.undo = command_line_has(line, "undo");
     if (client_tell(client, &request) != COMMAND_DONE)

@@ -113,9 +113,7 @@ static int take_addresses(struct inviting *inviting)
 {
     struct control_reply reply;
     bool all_local = true;
-    int status = client_ask(&inviting->session.client,
-                            &(struct control_request){.kind = CONTROL_STATUS, .local = true},
-                            CONTROL_REPLY_STATUS, &reply);
+    int status = client_ask_self(&inviting->session.client, &reply);
     if (status != COMMAND_DONE)
         return status;
     for (size_t i = 0; i < reply.is.status.listen_count; i++)

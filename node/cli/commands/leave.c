@@ -28,8 +28,7 @@ enum {
 static int find_own_name(struct client *client, char ret_name[NAME_ROOM])
 {
     struct control_reply reply;
-    int status = client_ask(client, &(struct control_request){.kind = CONTROL_STATUS, .local = true},
-                            CONTROL_REPLY_STATUS, &reply);
+    int status = client_ask_self(client, &reply);
     if (status == COMMAND_DONE)
         snprintf(ret_name, NAME_ROOM, "%.*s", NAME_ROOM - 1, reply.is.status.node_name);
     return status;
