@@ -1,7 +1,7 @@
 // test_birth.c - the first files of a node, as `init` and `join` leave them for its agent.
 #include "node/io/ports.h"
 #include "node/io/store/ballast.h"
-#include "tests/unit/support_import.h"
+#include "tests/unit/support_birth.h"
 #include "tests/unit/support_store.h"
 
 #include <fcntl.h>
@@ -15,7 +15,7 @@
 #include <cmocka.h>
 
 static struct support_store fixture;
-static struct support_import import;
+static struct support_birth newborn;
 static struct agent_dir dir;
 
 static int set_up(void **state)
@@ -23,7 +23,7 @@ static int set_up(void **state)
     (void)state;
     char path[512];
     support_store_init(&fixture);
-    support_import_init(&import);
+    support_birth_init(&newborn);
     snprintf(path, sizeof path, "%s/node", fixture.directory);
     return agent_dir_create(&dir, path);
 }
@@ -39,7 +39,7 @@ static int tear_down(void **state)
     (void)state;
     nftw(dir.path, remove_one, 8, FTW_DEPTH | FTW_PHYS);
     agent_dir_close(&dir);
-    support_import_deinit(&import);
+    support_birth_deinit(&newborn);
     support_store_deinit(&fixture);
     return 0;
 }
@@ -47,9 +47,9 @@ static int tear_down(void **state)
 static void give_birth(void)
 {
     const struct birth birth = {
-        .keys = &import.keys,
-        .records = &import.records,
-        .runner = {.pin = {.node_name = "here"}, .genesis = buffer_view(&import.trust.genesis)}};
+        .keys = &newborn.keys,
+        .records = &newborn.records,
+        .runner = {.pin = {.node_name = "here"}, .genesis = buffer_view(&newborn.trust.genesis)}};
     assert_int_equal(birth_save(&dir, &birth), 0);
 }
 
@@ -64,14 +64,14 @@ static void the_store_has_records_and_members_in_one_file(void **state)
 {
     (void)state;
     struct support_rows rows;
-    support_import_add_alive(&import, "127.0.0.9:5289");
+    support_birth_add_alive(&newborn, "127.0.0.9:5289");
     give_birth();
     assert_int_equal(renameat(dir.net, STORE_FILE, AT_FDCWD, fixture.path), 0);
     assert_int_equal(store_open(fixture.path, &fixture.options, &fixture.store), 0);
     store_start(fixture.store);
     support_store_gather(&fixture, 0, &rows);
-    assert_int_equal(rows.count, import.records.count);
-    assert_true(hash_equal(&rows.rows[0].record, &import.trust.fleet.hash)); // genesis first
+    assert_int_equal(rows.count, newborn.records.count);
+    assert_true(hash_equal(&rows.rows[0].record, &newborn.trust.fleet.hash)); // genesis first
     assert_int_equal(support_rows_count(&rows, EVENT_ROW_META), 1);
     assert_int_equal(rows.text[rows.count - 1][0], ENVELOPE_ALIVE);
     support_rows_deinit(&rows);

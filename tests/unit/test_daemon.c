@@ -21,11 +21,11 @@
 #include "node/io/runner/sandbox/child.h"
 #include "node/io/socket.h"
 #include "proto/control.h"
+#include "tests/unit/support_birth.h"
 #include "tests/unit/support_dir.h"
-#include "tests/unit/support_import.h"
 
 static char directory[SUPPORT_DIR_ROOM];
-static struct support_import import;
+static struct support_birth newborn;
 static struct sockaddr_un control_place;
 static int net, control, taken_port; // descriptors; taken_port: a socket of ours that others cannot bind
 static struct link runner;
@@ -53,11 +53,11 @@ static int set_up(void **state)
     snprintf(path, sizeof path, "%s/log", directory);
     log_file = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     control = listen_there();
-    support_import_init(&import);
-    support_import_add_definition(&import, "a");
+    support_birth_init(&newborn);
+    support_birth_add_definition(&newborn, "a");
     snprintf(path, sizeof path, "%s/net", directory);
-    support_import_save(&import, path);
-    assert_int_equal(agent_keys_save(net, (uid_t)-1, (gid_t)-1, &import.keys), 0);
+    support_birth_save(&newborn, path);
+    assert_int_equal(agent_keys_save(net, (uid_t)-1, (gid_t)-1, &newborn.keys), 0);
     taken_port = -1;
     process = 0;
     return 0;
@@ -76,7 +76,7 @@ static int tear_down(void **state)
     close(log_file);
     if (taken_port >= 0)
         close(taken_port);
-    support_import_deinit(&import);
+    support_birth_deinit(&newborn);
     support_dir_remove(directory);
     return 0;
 }
