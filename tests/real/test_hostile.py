@@ -8,6 +8,7 @@ import threading
 import time
 
 import fleet
+import history
 import network
 import processes
 import story
@@ -55,7 +56,8 @@ class Hostile(trio.Story):
     def test_jobs_go_on(self):
         seconds = fleet.count(20, 600)
         watched, owner = self.mark("tick"), self.nodes[0]
-        self.job = self.add_owned_by(owner, "tick", "--every", "1s", "--shell", watched.line)  # not the rogue's to own
+        line = f"echo $KATYDID_DUE $(date +%s%3N) >> {self.fleet.path('times')}; {watched.line}"
+        self.job = self.add_owned_by(owner, "tick", "--every", "1s", "--shell", line)  # not the rogue's to own
         self.rogue.stop()  # from now on only its keys speak
         for node in self.nodes:
             fleet.wait_until(lambda node=node: trio.alive_count(node) == len(self.nodes), 30, f"{node.name} misses the rogue")
@@ -77,6 +79,7 @@ class Hostile(trio.Story):
         due_count = (trio.now_ms() - begun_ms) // 1000
         started = {due for due, _, _, _ in watched.starts() if due >= begun_ms}
         self.report("starts of a 1 s job meanwhile", f"{len(started)} of {due_count}")
+        self.report_lateness(begun_ms)
         for node, pid in pids.items():
             self.assertEqual(node.find_network_process(), pid, f"{node.name}'s network process lives")
             growth = processes.resident_bytes_of(pid) / before[node]
@@ -88,6 +91,13 @@ class Hostile(trio.Story):
         strangers.join()
         self.report("silent connections made", strangers.count)
         self.expel_rogue(self.others(owner))
+
+    def report_lateness(self, since_ms):
+        """By the commands' own word: the history has lies in it."""
+        with open(self.fleet.path("times"), encoding="ascii") as file:
+            times = [(history.ms_of(due), int(started)) for due, started in map(str.split, file)]
+        late_ms = sorted(started - due for due, started in times if due >= since_ms)
+        self.report("late, p50 / p99 / most", " / ".join(str(late_ms[(len(late_ms) - 1) * p // 100]) for p in (50, 99, 100)), "ms")
 
     def wait_for_starts(self, watched, count):
         """By others than the first owner, of what is due from now on. Returns how long that took, in seconds."""
