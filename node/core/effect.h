@@ -54,6 +54,8 @@ struct effect_write {
     struct bytes value;
     const char *job; // RETAIN, UNDO
     int64_t before_ms, after_ms;
+    bool is_disputable; // UNDO: others may keep it, so a record that loses a part is missing until it comes
+                        // again
     uint32_t keep_runs;
 };
 

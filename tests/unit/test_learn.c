@@ -274,6 +274,10 @@ static void what_is_seen_to_long_after_speaks_for_nothing_else(void **state)
     assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
     learn_row(&room->intake, &closed);
     assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    struct event_row first = claim_by(&holder, 40); // seed 1070002279
+    first.is.claim.at_ms = minute(180);
+    learn_row(&room->intake, &first);
+    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
     caught_up.is.claim.at_ms = minute(60); // a first claim is made in its turn, however late
     learn_row(&room->intake, &caught_up);
     assert_int_equal(job->slots[0].decided_ms, minute(20));

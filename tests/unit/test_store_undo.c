@@ -11,8 +11,7 @@
 
 static struct support_store *const fixture = &support_store_fixture;
 
-// Claims of a schedule that was replaced are closed before they are due. The record stays for what else it
-// says, so nobody would find that a part of it is lacking.
+// Claims of a schedule that was replaced are closed before they are due.
 static void what_a_right_clock_closed_ahead_of_its_time_is_not_undone(void **state)
 {
     (void)state;
@@ -109,19 +108,24 @@ static void a_purge_finds_its_signer_in_packed_output(void **state)
     }
 }
 
+static struct hash claim_two_jobs(void)
+{
+    const struct ledger_occurrence a = support_due("a", SUPPORT_WALL_MS),
+                                   b = support_due("b", SUPPORT_WALL_MS);
+    const struct ledger_claim claims[] = {support_claim(&a), support_claim(&b)};
+    struct buffer body = {0};
+    ledger_claims_encode(claims, 2, &body);
+    return support_store_sign(fixture, 1, ENVELOPE_CLAIM, &body);
+}
+
 // Seeds 1050002401, 1050006256. The core learns from what comes; history must show the same.
 static void a_record_that_comes_again_brings_back_what_was_undone_of_it(void **state)
 {
     (void)state;
     const struct effect_query all = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "", .limit = 100};
-    const struct ledger_occurrence a = support_due("a", SUPPORT_WALL_MS),
-                                   b = support_due("b", SUPPORT_WALL_MS);
-    const struct ledger_claim claims[] = {support_claim(&a), support_claim(&b)};
     for (int round = 0; round < 2; round++) {
         struct support_rows rows;
-        struct buffer body = {0};
-        ledger_claims_encode(claims, 2, &body);
-        support_store_sign(fixture, 1, ENVELOPE_CLAIM, &body);
+        claim_two_jobs();
         support_store_ask(fixture, &all, &rows);
         assert_int_equal(rows.count, 2);
         support_rows_deinit(&rows);
@@ -159,6 +163,32 @@ static void a_cursor_that_counts_on_what_is_undone_goes_with_it(void **state)
     support_rows_deinit(&rows);
 }
 
+static bool is_missing(const struct hash *id)
+{
+    const struct effect_query query = {
+        .query = 1, .kind = EFFECT_QUERY_MISSING, .job = "", .ids = bytes_of(id, sizeof *id)};
+    struct support_rows rows;
+    support_store_ask(fixture, &query, &rows);
+    bool is_missing = rows.rows[0].is.list.size > 0;
+    support_rows_deinit(&rows);
+    return is_missing;
+}
+
+// Seed 1070001214. What all agree on stays undone, or two would send it to each other for ever.
+static void a_record_that_lost_a_part_by_one_clock_alone_is_asked_for(void **state)
+{
+    (void)state;
+    struct effect_write undo = {.kind = EFFECT_WRITE_UNDO, .job = "main/a", .is_disputable = true};
+    const struct hash id = claim_two_jobs();
+    support_store_write(fixture, &undo);
+    assert_true(is_missing(&id));
+    claim_two_jobs();
+    assert_false(is_missing(&id));
+    undo.is_disputable = false;
+    support_store_write(fixture, &undo);
+    assert_false(is_missing(&id));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
@@ -169,6 +199,7 @@ int main(void)
         TEST(a_purge_finds_its_signer_in_packed_output),
         TEST(a_record_that_comes_again_brings_back_what_was_undone_of_it),
         TEST(a_cursor_that_counts_on_what_is_undone_goes_with_it),
+        TEST(a_record_that_lost_a_part_by_one_clock_alone_is_asked_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -210,8 +210,11 @@ static void judge(struct intake *intake, const struct gossip_clock *others)
 
 static void undo(struct intake *intake, const char *job, int64_t after_ms)
 {
-    const struct effect_write write = {
-        .kind = EFFECT_WRITE_UNDO, .class = EFFECT_WRITE_MUST, .job = job, .after_ms = after_ms};
+    const struct effect_write write = {.kind = EFFECT_WRITE_UNDO,
+                                       .class = EFFECT_WRITE_MUST,
+                                       .job = job,
+                                       .after_ms = after_ms,
+                                       .is_disputable = intake->self->clock.is_over};
     outbox_write(&intake->self->outbox, &write);
 }
 

@@ -206,7 +206,8 @@ static void claim(struct intake *intake, struct job *job, const struct event_row
     if (intake->self->is_ready && job->tenure.role == TENURE_OWNER)
         owner_look_later(intake->jobs, job);
     const struct known_key key = known_key_of(&claim.occurrence, claim.occurrence.due_ms);
-    bool is_out_of_turn = is_long_after(row) && known_find(&job->known, &key);
+    bool is_out_of_turn = is_long_after(row) && (known_find(&job->known, &key) ||
+                                                 claim.at_ms > intake->self->wall_ms + CLOCK_BACK_MS);
     // By what was known before: a claim makes nobody the holder of a job. Who holds it now may have claimed
     // it when it did not.
     bool is_for_all = !is_out_of_turn && speaks_for_all(intake, job, &row->signer, row_last_due_ms(row)) &&

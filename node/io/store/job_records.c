@@ -259,10 +259,10 @@ int job_records_digests(struct reading *reading, const struct effect_query *quer
 
 // --- records by their ids ---
 
-int job_records_row(struct database *database, const uint8_t *id, int64_t *ret_ledger)
+int job_records_row(struct database *database, enum sql sql, const uint8_t *id, int64_t *ret_ledger)
 {
     int outcome;
-    sqlite3_stmt *statement = database_prepare(database, SQL_LEDGER_FIND);
+    sqlite3_stmt *statement = database_prepare(database, sql);
     database_bind_bytes(statement, 1, bytes_of(id, HASH_SIZE));
     *ret_ledger = database_next(database, statement, &outcome) ? sqlite3_column_int64(statement, 0) : 0;
     sqlite3_reset(statement);
@@ -275,7 +275,8 @@ int job_records_find(struct reading *reading, const struct effect_query *query)
     reading->is_ordered = true;
     for (size_t at = 0; at + HASH_SIZE <= query->ids.size && !outcome; at += HASH_SIZE) {
         struct reading_reference reference = {0};
-        outcome = job_records_row(reading->database, query->ids.data + at, &reference.ledger);
+        outcome =
+            job_records_row(reading->database, SQL_LEDGER_FIND, query->ids.data + at, &reference.ledger);
         if (outcome || !reference.ledger)
             continue;
         *APPEND(reading->references, reading->count, reading->capacity) = reference;
@@ -289,7 +290,7 @@ int job_records_missing(struct reading *reading, const struct effect_query *quer
     int outcome = 0;
     for (size_t at = 0; at + HASH_SIZE <= query->ids.size && !outcome; at += HASH_SIZE) {
         int64_t ledger;
-        outcome = job_records_row(reading->database, query->ids.data + at, &ledger);
+        outcome = job_records_row(reading->database, SQL_LEDGER_FIND_WHOLE, query->ids.data + at, &ledger);
         if (!outcome && !ledger)
             buffer_add(&missing, query->ids.data + at, HASH_SIZE);
     }

@@ -42,6 +42,8 @@ static const char *const steps[] = {
     "CREATE INDEX story_stamp ON story (stamp);",
 
     "CREATE INDEX item_range ON item (last) WHERE count > 1;",
+
+    "CREATE TABLE torn (id BLOB PRIMARY KEY) WITHOUT ROWID;",
 };
 
 static int take_step(struct database *database, int version)

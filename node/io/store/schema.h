@@ -6,6 +6,7 @@
 //   record   signed records of kinds 01-23, whole
 //   ledger   signed records of kinds 40-45, whole (45 packed by zstd: `size` is then the unpacked size)
 //   item     one claim, result or verdict of a ledger record: the columns that questions ask by
+//   torn     ledger records of which items were undone that others may still have
 //   cursor   the cursors no other of the same signer covers
 //   segment  which ledger record holds which stretch of a run's output
 //   story    lines for `why`

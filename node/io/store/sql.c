@@ -85,6 +85,8 @@ static const char *const texts[SQL_COUNT] = {
         "DELETE FROM ledger WHERE row IN (SELECT ledger FROM item AS i WHERE " UNBORN
         " AND (?1 = '' OR job = ?1)) AND NOT EXISTS (SELECT 1 FROM item AS i WHERE i.ledger = ledger.row AND "
         "(NOT (" UNBORN ") OR (?1 <> '' AND i.job <> ?1)))",
+    [SQL_UNDO_TORN] = "INSERT OR IGNORE INTO torn SELECT id FROM ledger WHERE row IN (SELECT ledger FROM "
+                      "item AS i WHERE " UNBORN " AND (?1 = '' OR job = ?1))",
     [SQL_UNDO_ITEMS] = "DELETE FROM item AS i WHERE " UNBORN " AND (?1 = '' OR job = ?1)",
     // A cursor that counts on what is undone goes as well, or nobody would look at those due times again.
     [SQL_UNDO_CURSORS] =
@@ -153,6 +155,8 @@ static const char *const texts[SQL_COUNT] = {
     [SQL_RUN_OUTPUT] = "SELECT ledger, ?2 FROM segment WHERE run = ?1",
     [SQL_LEDGER_ID] = "SELECT id, kind FROM ledger WHERE row = ?1",
     [SQL_LEDGER_FIND] = "SELECT row FROM ledger WHERE id = ?1",
+    [SQL_LEDGER_FIND_WHOLE] = "SELECT row FROM ledger WHERE id = ?1 AND id NOT IN torn",
+    [SQL_TORN_DROP] = "DELETE FROM torn WHERE id = ?1",
     [SQL_SEGMENTS] =
         "SELECT ledger, position FROM segment WHERE run = ?1 AND number >= ?2 ORDER BY number, ledger "
         "LIMIT ?3",

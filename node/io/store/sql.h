@@ -29,6 +29,7 @@ enum sql {
     SQL_CURSOR_DROP_COVERED,
     SQL_CURSOR_ADD,
     SQL_UNDO_LEDGER,
+    SQL_UNDO_TORN,
     SQL_UNDO_ITEMS,
     SQL_UNDO_CURSORS,
     SQL_UNDO_STORIES,
@@ -60,6 +61,8 @@ enum sql {
     SQL_RUN_OUTPUT, // records with what a run said
     SQL_LEDGER_ID,
     SQL_LEDGER_FIND,
+    SQL_LEDGER_FIND_WHOLE,
+    SQL_TORN_DROP,
     SQL_SEGMENTS,
     SQL_STORY,
     SQL_STORY_JOB,

@@ -196,6 +196,15 @@ static int drop_whole(struct database *database, int64_t ledger)
     return database_run(database, statement);
 }
 
+// Some of it may have been undone here, and the core has just learnt all of it again.
+static int find_to_mend(struct database *database, const struct packet *packet, int64_t *ret_ledger)
+{
+    sqlite3_stmt *statement = database_prepare(database, SQL_TORN_DROP);
+    database_bind_hash(statement, 1, &packet->record);
+    int outcome = database_run(database, statement);
+    return outcome ? outcome : job_records_row(database, SQL_LEDGER_FIND, packet->record.b, ret_ledger);
+}
+
 // The core has read the record before it asked for this; one that cannot be read has no place to go.
 static int add_ledger(struct database *database, const struct effect_write *write)
 {
@@ -210,8 +219,7 @@ static int add_ledger(struct database *database, const struct effect_write *writ
         outcome = drop_whole(database, ledger);
         ledger = 0;
     } else if (!outcome && !ledger && has_items(packet)) {
-        // Some of it may have been undone here. The core has just learnt all of it again.
-        outcome = job_records_row(database, packet->record.b, &ledger);
+        outcome = find_to_mend(database, packet, &ledger);
     }
     for (size_t i = 0; ledger && i < packet->count && !outcome; i++)
         outcome = add_part(database, packet, i, ledger);
@@ -272,11 +280,13 @@ static int put_meta(struct database *database, const char *key, struct bytes val
 
 static int undo(struct database *database, const struct effect_write *write)
 {
-    static const enum sql statements[] = {SQL_UNDO_CURSORS, SQL_UNDO_LEDGER, SQL_UNDO_ITEMS,
+    static const enum sql statements[] = {SQL_UNDO_CURSORS, SQL_UNDO_LEDGER, SQL_UNDO_TORN, SQL_UNDO_ITEMS,
                                           SQL_UNDO_STORIES};
     int outcome = 0;
     digests_forget_all(&database->digests);
     for (size_t i = 0; i < COUNT_OF(statements) && !outcome; i++) {
+        if (statements[i] == SQL_UNDO_TORN && !write->is_disputable)
+            continue;
         sqlite3_stmt *statement = database_prepare(database, statements[i]);
         database_bind_text(statement, 1, write->job);
         database_bind_number(statement, 2, write->after_ms);
