@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "node/io/store/writer.h"
 #include "tests/unit/support_store.h"
 
 #define MINUTE_MS 60000LL
@@ -189,6 +190,25 @@ static void a_record_that_lost_a_part_by_one_clock_alone_is_asked_for(void **sta
     assert_false(is_missing(&id));
 }
 
+// Any member can make its keepers look each second, and a promise to a new owner waits behind that.
+static void to_undo_nothing_reads_no_history(void **state)
+{
+    (void)state;
+    const struct effect_write undo = {
+        .kind = EFFECT_WRITE_UNDO, .job = "", .after_ms = SUPPORT_WALL_MS + MINUTE_MS};
+    struct database database = {0};
+    int step_count = 0;
+    skip_each(1, 1, 1000);
+    support_store_cursor(fixture, 1, SUPPORT_WALL_MS, 1);
+    support_store_close(fixture);
+    assert_int_equal(database_open(&database, fixture->path, &fixture->options), 0);
+    assert_int_equal(writer_perform(&database, &undo), 0);
+    for (sqlite3_stmt *used = NULL; (used = sqlite3_next_stmt(database.connection, used));)
+        step_count += sqlite3_stmt_status(used, SQLITE_STMTSTATUS_VM_STEP, false);
+    database_deinit(&database);
+    assert_in_range(step_count, 1, 500);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
@@ -200,6 +220,7 @@ int main(void)
         TEST(a_record_that_comes_again_brings_back_what_was_undone_of_it),
         TEST(a_cursor_that_counts_on_what_is_undone_goes_with_it),
         TEST(a_record_that_lost_a_part_by_one_clock_alone_is_asked_for),
+        TEST(to_undo_nothing_reads_no_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -43,7 +43,11 @@ static const char *const steps[] = {
 
     "CREATE INDEX item_range ON item (last) WHERE count > 1;",
 
-    "CREATE TABLE torn (id BLOB PRIMARY KEY) WITHOUT ROWID;",
+    "CREATE TABLE torn (id BLOB PRIMARY KEY) WITHOUT ROWID;"
+    // Each claim is held against all long stretches that end after it, and a member can sign a thousand.
+    "DROP INDEX item_long;"
+    "CREATE INDEX item_long ON item (job, last, first, life, version, trigger, target, cause, kind) WHERE "
+    "last - first > 60000;",
 };
 
 static int take_step(struct database *database, int version)

@@ -19,17 +19,19 @@
 #define OVERLAPS(a, b)                                                                                       \
 #a ".last >= " #b ".first AND " #a ".last <= " #b ".last + " LONG_MS " AND " #a ".first <= " #b ".last"
 #define OVERLAPS_LONG(a, b)                                                                                  \
-#a ".last - " #a ".first > " LONG_MS " AND " #a ".last > " #b ".last + " LONG_MS " AND " #a              \
-       ".first <= " #b ".last"
+#a ".first <= " #b ".last AND " #a ".last > " #b ".last + " LONG_MS " AND " #a ".last - " #a             \
+       ".first > " LONG_MS
 
 #define ENDED                                                                                                \
     "(kind <> 64 OR EXISTS (SELECT 1 FROM item e WHERE e.kind <> 64 AND " SAME_SERIES(                       \
         e, i) " AND " OVERLAPS(e, i) ") OR EXISTS (SELECT 1 FROM item e INDEXED BY item_long WHERE e.kind "  \
-                                     "<> 64 AND " SAME_SERIES(e, i) " AND " OVERLAPS_LONG(e, i) "))"
+                                     "<> 64 AND " OVERLAPS_LONG(e, i) " AND " SAME_SERIES(e, i) "))"
 
 // An item of a time that has not come at ?2. Who owns a job claims a little ahead, by a clock that may be a
 // little ahead, and what ran does not run again. That nothing ran a false clock cannot know before it is due.
-#define UNBORN " i.last > ?2 + iif(i.kind = 67 AND i.at > ?2 + 120000, 0, 120000) AND i.cause IS NULL "
+// The first comparison is the one that an index can answer.
+#define UNBORN                                                                                               \
+    " i.last > ?2 AND i.last > ?2 + iif(i.kind = 67 AND i.at > ?2 + 120000, 0, 120000) AND i.cause IS NULL "
 
 #define SIGNED_BY                                                                                            \
     " (SELECT row FROM ledger WHERE signer_of(envelope, size) = ?1) " // writer.c has the function
