@@ -34,9 +34,7 @@ add_executable(sim_seeds seeds.c)
 target_link_libraries(sim_seeds PRIVATE lives)
 add_test(NAME sim.seeds COMMAND sim_seeds --count 50 --seconds 60 --parallel 2)
 add_test(NAME sim.replay COMMAND sim_seeds --seed 1 --twice --count 5 --seconds 20)
-# Runs that a broken disk forgot hid the due times before them.
-add_test(NAME sim.forgotten_runs COMMAND sim_seeds --seed 8200317 --count 1)
-set_tests_properties(sim.seeds sim.replay sim.forgotten_runs PROPERTIES LABELS sim TIMEOUT 900) # some are long
+set_tests_properties(sim.seeds sim.replay PROPERTIES LABELS sim TIMEOUT 900) # some are long
 
 # Mistakes planted in the core, linked over its functions: the simulator must find each.
 set(planted core_step envelope_verify_next table_add table_job_is_paused known_find due_next jobs_add_pending

@@ -299,6 +299,16 @@ static void a_cursor_of_before_holding_the_job_hides_nothing_that_is_recent(void
     assert_int_equal(job->slots[0].decided_ms, minute(50) - LEARN_AHEAD_MS);
 }
 
+// Seed 8200317. A broken disk forgot the claims, and the runner remembered one run.
+static void a_run_that_stands_alone_hides_no_due_time_before_it(void **state)
+{
+    (void)state;
+    const struct event_row claim = claim_by(&holder, 30), result = result_of(&claim, LEDGER_OK);
+    learn_row(&room->intake, &result);
+    assert_non_null(known_at(30));
+    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -316,6 +326,7 @@ int main(void)
         TEST(what_others_do_for_themselves_is_no_concern),
         TEST(what_is_seen_to_long_after_speaks_for_nothing_else),
         TEST(a_cursor_of_before_holding_the_job_hides_nothing_that_is_recent),
+        TEST(a_run_that_stands_alone_hides_no_due_time_before_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
