@@ -1,5 +1,6 @@
 #include "crdt/table_job.h"
 
+#include "crdt/stamp.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -229,6 +230,15 @@ bool table_job_is_paused(const struct table_job *job, int64_t wall_ms)
         if (!pause->until_ms || wall_ms < pause->until_ms)
             return true;
     return false;
+}
+
+int64_t table_job_deleted_ms(const struct table_job *job, uint64_t life)
+{
+    int64_t end_ms = INT64_MAX;
+    for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
+        if (record->kind == TABLE_RECORD_DELETE && record->life == life + 1 && table_record_counts(record))
+            end_ms = MIN_OF(end_ms, stamp_wall_ms(record->stamp));
+    return end_ms;
 }
 
 bool table_job_is_runnable(const struct table_job *job)

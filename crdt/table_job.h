@@ -66,6 +66,8 @@ struct table_record *table_job_find_surplus(const struct table_job *job);
 
 // True when a pause is open at this time. A pause with an end counts until that end.
 bool table_job_is_paused(const struct table_job *job, int64_t wall_ms);
+// When that life ended; INT64_MAX: it goes on, or nobody remembers.
+int64_t table_job_deleted_ms(const struct table_job *job, uint64_t life);
 // The active definition may start runs: there is one and its signer still may. Pauses are asked apart.
 bool table_job_is_runnable(const struct table_job *job);
 // Why not, for `denied: ...`; PERMISSION_GRANTED when there is no active definition.

@@ -377,7 +377,7 @@ static const struct command COMMANDS[] = {
         .name = "rm",
         .group = COMMAND_JOBS,
         ONE_JOB,
-        .help = "delete a job; its history stays",
+        .help = "delete a job; its history stays for 30 days",
         .example = "rm backup",
         .run = commands_rm,
     },

@@ -43,6 +43,7 @@
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional.h"
 #include "node/core/replication/replication.h"
+#include "node/core/replication/retention.h"
 #include "node/core/run/coalesce.h"
 #include "node/core/run/ledger_flush.h"
 #include "node/core/run/runs.h"
@@ -378,23 +379,6 @@ static void write_cursors(struct core *core, struct job *job)
     }
 }
 
-// Retention: one job a second has its history on disk trimmed.
-static void retain_one(struct core *core)
-{
-    if (!core->jobs.count)
-        return;
-    struct job *job = core->jobs.items[core->retain_at++ % core->jobs.count];
-    struct jobs_history history = jobs_history(&core->jobs, job);
-    if (!history.keep_runs)
-        return;
-    const struct effect_write write = {.kind = EFFECT_WRITE_RETAIN,
-                                       .class = EFFECT_WRITE_MUST,
-                                       .job = job->name,
-                                       .before_ms = history.since_ms,
-                                       .keep_runs = history.drop_runs};
-    outbox_write(&core->self.outbox, &write);
-}
-
 static void keep_job(struct core *core, struct job *job)
 {
     known_forget(&job->known, core->self.wall_ms - CORE_KNOWN_KEEP_MS, CORE_KNOWN_KEEP_COUNT);
@@ -438,7 +422,7 @@ static void keep_house(struct core *core)
     core->house = (struct core_house){.left_count = core->jobs.count};
     keep_jobs(core);
     if (core->self.now_ms / CORE_HOUSEKEEPING_MS % 60 == 0) {
-        retain_one(core);
+        retention_tick(&core->ledger);
         table_prune(&core->self.table, clock_old_ms(&core->self));
         intake_follow(&core->intake);
     }

@@ -40,7 +40,6 @@ struct core {
         size_t left_count;  // jobs not looked after yet this time
         size_t known_count; // due times in memory of the others
     } house;
-    size_t retain_at; // the job whose history is trimmed next
 };
 
 #endif

@@ -64,7 +64,7 @@ static void check_keeper(struct sim *sim, const struct sim_node *node, const cha
     sqlite3_stmt *due = prepare(keeper, same_due, job), *cause = prepare(keeper, same_cause, job);
     sqlite3_bind_int64(item, 2, sim_wall_ms(sim) - SIM_COPIES_WITHIN_MS);
     // A clock that was years behind made due what no history goes back to.
-    sqlite3_bind_int64(item, 3, jobs_history(&node->core->jobs, jobs_find(&node->core->jobs, job)).since_ms);
+    sqlite3_bind_int64(item, 3, jobs_history(&node->core->jobs, job).since_ms);
     while (sqlite3_step(item) == SQLITE_ROW && !sim->failure[0]) {
         bool is_due = sqlite3_column_type(item, 8) == SQLITE_NULL;
         if (!is_of_liar(sim, item) && !sim_rule(sim, SIM_RULE_KEPT, has_item(is_due ? due : cause, item)))

@@ -46,7 +46,7 @@ static void drop_history(struct sim_node *node)
     for (size_t i = 0; i < JOBS; i++) {
         struct retain_task task;
         const char *name = sim_jobs_find(node->sim, names[i])->full;
-        const struct jobs_history history = jobs_history(jobs, jobs_find(jobs, name));
+        const struct jobs_history history = jobs_history(jobs, name);
         assert_int_equal(retain_plan(&node->disk.database, name, 0, history.drop_runs, &task), 0);
         while (!retain_is_done(&task))
             assert_int_equal(retain_step(&node->disk.database, &task), 0);

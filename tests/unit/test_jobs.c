@@ -138,7 +138,7 @@ static void history_is_kept_as_long_as_the_definition_says(void **state)
     (void)state;
     struct definition definition = support_definition("backup");
     const struct job *job = support_room_job(room, &definition);
-    struct jobs_history history = jobs_history(&room->jobs, job);
+    struct jobs_history history = jobs_history(&room->jobs, job->name);
     assert_int_equal(history.since_ms, SUPPORT_WALL_MS - DEFINITION_KEEP_MS_DEFAULT);
     assert_int_equal(history.keep_runs, DEFINITION_KEEP_RUNS_DEFAULT);
     definition = support_definition("report");
@@ -146,10 +146,10 @@ static void history_is_kept_as_long_as_the_definition_says(void **state)
     definition.keep_runs = 7;
     job = support_room_job(room, &definition);
     room->self.wall_ms += 365LL * 24 * 3600 * 1000; // a clock in a wrong year throws nothing away
-    history = jobs_history(&room->jobs, job);
+    history = jobs_history(&room->jobs, job->name);
     assert_int_equal(history.since_ms, SUPPORT_WALL_MS - 5000);
     assert_int_equal(history.keep_runs, 7);
-    assert_int_equal(jobs_history(&room->jobs, NULL).keep_runs, 0);
+    assert_int_equal(jobs_history(&room->jobs, "main/nobody").keep_runs, 0);
 }
 
 int main(void)

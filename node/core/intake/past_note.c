@@ -63,16 +63,6 @@ void past_remove(struct past *past, struct past_item *item)
     memmove(item, item + 1, (--past->count - at) * sizeof *item);
 }
 
-// When the life ended; INT64_MAX: it goes on, or nobody remembers.
-static int64_t life_end_ms(const struct table_job *row, uint64_t life)
-{
-    int64_t end_ms = INT64_MAX;
-    for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
-        if (record->kind == TABLE_RECORD_DELETE && record->life == life + 1 && table_record_counts(record))
-            end_ms = MIN_OF(end_ms, stamp_wall_ms(record->stamp));
-    return end_ms;
-}
-
 // By then it had ended: something of a later life was signed.
 static int64_t later_life_ms(const struct table_job *row, uint64_t life)
 {
@@ -86,7 +76,7 @@ static int64_t later_life_ms(const struct table_job *row, uint64_t life)
 // The end of the last schedule that a life had; INT64_MAX: it goes on, or others see to it.
 static int64_t last_end_ms(const struct table_job *row, uint64_t life, bool is_each, bool *ret_is_unheard)
 {
-    int64_t end_ms = life_end_ms(row, life);
+    int64_t end_ms = table_job_deleted_ms(row, life);
     *ret_is_unheard = is_each && end_ms == INT64_MAX && life < row->life;
     return *ret_is_unheard ? later_life_ms(row, life) : end_ms;
 }
@@ -140,7 +130,7 @@ void past_follow(struct intake *intake, struct table_job *row, const struct job 
             item.since_ms = stamp_wall_ms(definition.since);
             item.until_ms = until_ms;
             item.is_deleted =
-                item.is_end_unheard || (until_ms != INT64_MAX && until_ms == life_end_ms(row, life));
+                item.is_end_unheard || (until_ms != INT64_MAX && until_ms == table_job_deleted_ms(row, life));
             item.trigger_count = MIN_OF(definition.trigger_count, (size_t)LIMIT_TRIGGER_COUNT_MAX);
             if (until_ms != INT64_MAX)
                 note(intake, &item, job);

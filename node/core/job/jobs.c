@@ -140,11 +140,19 @@ const struct definition *jobs_definition(const struct jobs *jobs, const struct j
     return job->row ? table_definition(&jobs->self->table, job->row) : NULL;
 }
 
-struct jobs_history jobs_history(const struct jobs *jobs, const struct job *job)
+static struct jobs_history history_of_deleted(const struct jobs *jobs, const struct table_job *row)
 {
+    int64_t since_ms = clock_old_ms(jobs->self) - DEFINITION_KEEP_MS_DEFAULT;
+    bool is_old = row && row->life % 2 == 0 && table_job_deleted_ms(row, row->life - 1) < since_ms;
+    return (struct jobs_history){.since_ms = is_old ? since_ms : 0};
+}
+
+struct jobs_history jobs_history(const struct jobs *jobs, const char *name)
+{
+    const struct job *job = jobs_find(jobs, name);
     const struct definition *definition = job ? jobs_definition(jobs, job) : NULL;
     if (!definition)
-        return (struct jobs_history){0};
+        return history_of_deleted(jobs, jobs_row(jobs, name));
     uint64_t keep_ms = definition->keep_ms ? definition->keep_ms : (uint64_t)DEFINITION_KEEP_MS_DEFAULT;
     uint32_t keep_runs = definition->keep_runs ? definition->keep_runs : DEFINITION_KEEP_RUNS_DEFAULT;
     return (struct jobs_history){.since_ms = clock_old_ms(jobs->self) - (int64_t)keep_ms,

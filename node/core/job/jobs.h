@@ -157,7 +157,7 @@ struct jobs {
 
 struct jobs_history { // its retention: due times since then are kept, and the newest of these
     int64_t since_ms;
-    uint32_t keep_runs; // 0: of a deleted job, everything
+    uint32_t keep_runs; // 0: of a deleted job, any number
     uint32_t drop_runs; // beyond these they go: a few more, so that who missed some compares what others have
 };
 
@@ -181,7 +181,8 @@ struct table_job *jobs_row(const struct jobs *jobs, const char *name); // the ta
 // The job's definition; NULL while it is deleted. Use it at once: table_job_definition says how long it
 // stays.
 const struct definition *jobs_definition(const struct jobs *jobs, const struct job *job);
-struct jobs_history jobs_history(const struct jobs *jobs, const struct job *job); // NULL: nobody knows it
+// Of a deleted job all is kept until the deletion is as old as history gets by default.
+struct jobs_history jobs_history(const struct jobs *jobs, const char *name);
 
 // Target of this job's occurrences here: this node for each-node jobs, zero else.
 struct node_id jobs_target(const struct jobs *jobs, const struct job *job);

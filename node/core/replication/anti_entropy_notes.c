@@ -62,7 +62,7 @@ struct anti_entropy_look *anti_entropy_begin(struct ledger *ledger, const struct
 struct effect_query anti_entropy_query(const struct ledger *ledger, enum effect_query_kind kind,
                                        const char *name, int64_t from_ms, int64_t moment_ms)
 {
-    struct jobs_history history = jobs_history(ledger->jobs, jobs_find(ledger->jobs, name));
+    struct jobs_history history = jobs_history(ledger->jobs, name);
     return (struct effect_query){.kind = kind,
                                  .job = name,
                                  .since_ms = MAX_OF(history.since_ms, from_ms),

@@ -4,6 +4,7 @@
 //   replication    offers each new record to the keepers of its jobs until they have it
 //   provisional    remembers what other nodes hold back to write it in one piece
 //   anti_entropy   finds out what a keeper lacks of what is old, and sends that
+//   retention      drops what is too old
 //
 // What is known from the ledger, be it written here or told, is in ledger/known.h.
 #ifndef NODE_CORE_REPLICATION_LEDGER_H
@@ -13,6 +14,7 @@
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional.h"
 #include "node/core/replication/replication.h"
+#include "node/core/replication/retention.h"
 
 struct fleet;
 struct jobs;
@@ -28,6 +30,7 @@ struct ledger {
     struct replication replication;
     struct anti_entropy anti_entropy;
     struct provisional provisional;
+    struct retention retention;
 };
 
 #endif
