@@ -155,6 +155,28 @@ static void a_claim_closed_in_a_false_time_hides_no_due_time_before_it(void **st
     each_due_time_has_an_outcome(sim);
 }
 
+// Seed 1080002473. The process that undoes it knows no cursor but the false one, and no time but a false one.
+static void a_false_time_undone_by_another_one_leaves_nothing_decided(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim_node *node = sim->nodes[0];
+    story_define(node, &pulse);
+    sim_run(sim, MINUTES(1));
+    sim_node_power_cut(node);
+    sim_node_step_clock(node, HOURS(24));
+    sim_node_switch_on(node);
+    sim_run(sim, SECONDS(10));
+    sim_node_kill_network(node);
+    sim_run(sim, SECONDS(10));
+    sim_node_step_clock(node, (int64_t)MINUTES(110) - (int64_t)HOURS(24));
+    for (int i = 0; i < 1000 && sim_node_is_up(node); i++)
+        sim_run(sim, 10);
+    assert_false(sim_node_is_up(node)); // it begins anew
+    sim_node_step_clock(node, -(int64_t)MINUTES(110));
+    each_due_time_has_an_outcome(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -163,6 +185,7 @@ int main(void)
         cmocka_unit_test(what_is_to_come_goes_when_the_clock_is_set_right_after_the_start),
         cmocka_unit_test(who_comes_with_a_clock_behind_skips_nothing_of_before),
         cmocka_unit_test(a_claim_closed_in_a_false_time_hides_no_due_time_before_it),
+        cmocka_unit_test(a_false_time_undone_by_another_one_leaves_nothing_decided),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

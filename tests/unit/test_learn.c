@@ -278,7 +278,10 @@ static void what_is_seen_to_long_after_speaks_for_nothing_else(void **state)
     first.is.claim.at_ms = minute(180);
     learn_row(&room->intake, &first);
     assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
-    caught_up.is.claim.at_ms = minute(60); // a first claim is made in its turn, however late
+    caught_up.is.claim.at_ms = minute(60); // seed 1080009481: the clock that reads it may be false too
+    learn_row(&room->intake, &caught_up);
+    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    job->slots[0].decided_ms = minute(19); // it counts where it follows
     learn_row(&room->intake, &caught_up);
     assert_int_equal(job->slots[0].decided_ms, minute(20));
 }
@@ -309,6 +312,18 @@ static void a_run_that_stands_alone_hides_no_due_time_before_it(void **state)
     assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
 }
 
+// Who takes a job over claims again whatever was claimed of it, by a liar as well.
+static void what_was_claimed_here_before_its_turn_speaks_for_nothing_else(void **state)
+{
+    (void)state;
+    struct event_row early = claim_by(&room->self.id, 50);
+    early.is.claim.at_ms = minute(49);
+    room->self.is_ready = false;
+    learn_row(&room->intake, &early);
+    assert_non_null(known_at(50));
+    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -327,6 +342,7 @@ int main(void)
         TEST(what_is_seen_to_long_after_speaks_for_nothing_else),
         TEST(a_cursor_of_before_holding_the_job_hides_nothing_that_is_recent),
         TEST(a_run_that_stands_alone_hides_no_due_time_before_it),
+        TEST(what_was_claimed_here_before_its_turn_speaks_for_nothing_else),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -244,6 +244,27 @@ static void who_is_not_first_waits_a_minute_for_each_before_it(void **state)
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
 
+// Seed 1080004681: while clocks are disputed, what reaches into the future is gathered like all else.
+static void a_verdict_that_may_be_undone_settles_nothing(void **state)
+{
+    (void)state;
+    const struct definition definition = defined();
+    struct event_row row = {.kind = EVENT_ROW_VERDICT, .signer = {{1}}};
+    row.is.verdict = (struct ledger_verdict){.occurrence = claim_by(&row.signer, 1).is.claim.occurrence,
+                                             .last_due_ms = minute(180),
+                                             .count = 180,
+                                             .status = LEDGER_MISSED,
+                                             .reason = "",
+                                             .at_ms = minute(180)};
+    change(&definition);
+    struct answer *answer = look();
+    past_answered(&room->intake, answer);
+    history_row(&answer->gather, &row, &row.signer);
+    past_answered(&room->intake, answer);
+    is_verdict(0, LEDGER_MISSED, 1, OVER);
+    is_settled(1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -255,6 +276,7 @@ int main(void)
         TEST(a_run_that_goes_on_is_waited_for),
         TEST(a_deleted_job_has_missed_what_came_before_its_end),
         TEST(who_is_not_first_waits_a_minute_for_each_before_it),
+        TEST(a_verdict_that_may_be_undone_settles_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

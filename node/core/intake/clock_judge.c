@@ -325,11 +325,14 @@ void clock_follow(struct intake *intake)
 }
 
 // Up to where a trigger was decided before time went wrong. Where that is not known any more, so far back
-// that the next process still learns from the disk what was done since.
+// that the next process still learns from the disk what was done since; and before the verdict that led into
+// the false time, for this time may be false as well.
 static int64_t certain_ms(const struct intake *intake, const struct jobs_slot *slot)
 {
-    return slot->certain_ms <= intake->self->wall_ms ? slot->certain_ms
-                                                     : intake->self->wall_ms - CLOCK_LEARNT_MS;
+    int64_t learnt_ms = intake->self->wall_ms - CLOCK_LEARNT_MS;
+    if (slot->certain_ms <= intake->self->wall_ms)
+        return slot->certain_ms;
+    return slot->judged_ms ? MIN_OF(slot->judged_ms - 1, learnt_ms) : learnt_ms;
 }
 
 // The cursors that were undone had taken the place of those before them.

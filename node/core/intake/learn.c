@@ -183,17 +183,27 @@ static bool is_long_after(const struct event_row *row)
     return row_written_ms(row) - CLOCK_BACK_MS > row_last_due_ms(row);
 }
 
+static struct jobs_slot *slot_of(struct job *job, const struct ledger_occurrence *of)
+{
+    bool is_current = of->trigger < job->slot_count && of->schedule_version == job->schedule_version;
+    return is_current && hash_is_zero(&of->cause) ? &job->slots[of->trigger] : NULL;
+}
+
 // Others count only for what they name, where it follows. The owner of a job decides by itself.
 static void raise_cursor(const struct intake *intake, struct job *job, const struct ledger_occurrence *of,
                          int64_t decided_ms, bool is_for_all)
 {
-    if (job->tenure.role == TENURE_OWNER || of->trigger >= job->slot_count ||
-        of->schedule_version != job->schedule_version || !hash_is_zero(&of->cause) ||
-        (intake->self->is_ready && !is_near(intake, decided_ms)))
+    struct jobs_slot *slot = slot_of(job, of);
+    if (!slot || job->tenure.role == TENURE_OWNER || (intake->self->is_ready && !is_near(intake, decided_ms)))
         return;
-    struct jobs_slot *slot = &job->slots[of->trigger];
     if (is_for_all || follows(job, slot, of->due_ms))
         slot->decided_ms = MAX_OF(slot->decided_ms, decided_ms);
+}
+
+// An owner claims due times one after the other, but for those that it finds claimed already.
+static bool is_in_turn(const struct event_row *row)
+{
+    return !is_long_after(row) && is_in_time(&row->is.claim);
 }
 
 static void claim(struct intake *intake, struct job *job, const struct event_row *row)
@@ -205,12 +215,9 @@ static void claim(struct intake *intake, struct job *job, const struct event_row
         return;
     if (intake->self->is_ready && job->tenure.role == TENURE_OWNER)
         owner_look_later(intake->jobs, job);
-    const struct known_key key = known_key_of(&claim.occurrence, claim.occurrence.due_ms);
-    bool is_out_of_turn = is_long_after(row) && (known_find(&job->known, &key) ||
-                                                 claim.at_ms > intake->self->wall_ms + CLOCK_BACK_MS);
     // By what was known before: a claim makes nobody the holder of a job. Who holds it now may have claimed
     // it when it did not.
-    bool is_for_all = !is_out_of_turn && speaks_for_all(intake, job, &row->signer, row_last_due_ms(row)) &&
+    bool is_for_all = is_in_turn(row) && speaks_for_all(intake, job, &row->signer, row_last_due_ms(row)) &&
                       (is_own || ledger_epoch_compare(&claim.epoch, &job->tenure.promised) == 0);
     takeover_heard(intake->takeovers, job, &claim.epoch);
     claim.count = claimed_count(intake, job, &claim, &row->signer);
@@ -253,8 +260,12 @@ static void verdict(struct intake *intake, struct job *job, const struct event_r
         return;
     known_verdict(&job->known, verdict);
     jobs_note_last(&job->last, verdict->status, verdict->last_due_ms ? verdict->last_due_ms : verdict->at_ms);
-    raise_cursor(intake, job, &verdict->occurrence, verdict->last_due_ms,
-                 !is_long_after(row) && speaks_for_all(intake, job, &row->signer, verdict->last_due_ms));
+    const struct ledger_occurrence *of = &verdict->occurrence;
+    struct jobs_slot *slot = slot_of(job, of);
+    bool is_for_all = !is_long_after(row) && speaks_for_all(intake, job, &row->signer, verdict->last_due_ms);
+    if (slot && is_for_all && !intake->self->is_ready)
+        slot->judged_ms = slot->judged_ms ? MIN_OF(slot->judged_ms, of->due_ms) : of->due_ms;
+    raise_cursor(intake, job, of, verdict->last_due_ms, is_for_all);
 }
 
 // Who holds the job now may have written it when it did not. What is older has a record of its own by now, or

@@ -173,9 +173,19 @@ static bool is_of(const struct past_item *item, const struct history_due *due)
            hash_is_zero(&due->key.cause);
 }
 
+// A verdict that reaches into a false time is undone as a whole. This node may be in that time itself, but
+// to say once more that something was missed does no harm.
+static bool may_be_undone(const struct intake *intake, const struct past_item *item,
+                          const struct history_due *due)
+{
+    return due->count > 1 && due->last_due_ms - CLOCK_BACK_MS >
+                                 (due->verdict == LEDGER_MISSED ? item->until_ms : intake->self->wall_ms);
+}
+
 static bool is_known(const struct intake *intake, const struct past_item *item, const struct history_due *due)
 {
-    return is_of(item, due) && past_is_mine(intake, item, &due->key.target);
+    return is_of(item, due) && past_is_mine(intake, item, &due->key.target) &&
+           !may_be_undone(intake, item, due);
 }
 
 // Where what is told of follows what was decided, it was decided up to there. The gather is sorted.

@@ -36,6 +36,7 @@ struct jobs_slot {
     int64_t decided_ms; // claimed or judged up to here, events as well; never falls within a schedule version
     int64_t written_ms; // the cursor on disk
     int64_t certain_ms; // what the disk said of decided_ms when this process began; 0: nothing
+    int64_t judged_ms;  // where the first of the verdicts begins that were read then; 0: there was none
     uint64_t told_ms;   // monotonic: what did not start it was told of; 0: never
     int64_t stretch_ms; // the first of the events that lately were too many (cause/emissions.h)
     int64_t stretch_last_ms; // and the last; behind decided_ms: not written yet
