@@ -1,4 +1,5 @@
 // test_gather.c - what several nodes say of the same due times becomes one row for each.
+#include "crdt/stamp.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/calendar/zone.h"
@@ -126,14 +127,21 @@ static void stretches_of_two_judges_become_one_row_a_due_time(void **state)
     }
 }
 
-static void a_known_trigger_says_where_the_pieces_begin(void **state)
+static struct due *every_second(int64_t since_ms)
 {
-    (void)state;
     struct due *trigger;
     struct trigger_error error;
     const struct definition_trigger each_second = {.kind = DEFINITION_EVERY, .period_ms = SECOND_MS};
-    const struct definition definition = {.triggers = &each_second, .trigger_count = 1};
+    const struct definition definition = {
+        .since = stamp_of_wall_ms(since_ms), .triggers = &each_second, .trigger_count = 1};
     assert_int_equal(due_open(&definition, 0, zone_utc(), &trigger, &error), 0);
+    return trigger;
+}
+
+static void a_known_trigger_says_where_the_pieces_begin(void **state)
+{
+    (void)state;
+    struct due *trigger = every_second(0);
     struct history gather = {0};
     judge(&gather, &anna, LEDGER_MISSED, 10000, 40000);
     run(&gather, &bert, LEDGER_OK, 20000);
@@ -254,6 +262,20 @@ static void copies_are_the_disks_that_have_what_decides(void **state)
     history_deinit(&gather);
 }
 
+// Seed 1110008683: a clock that was behind had made something due.
+static void what_was_judged_before_the_schedule_began_is_no_neighbour(void **state)
+{
+    (void)state;
+    struct due *trigger = every_second(99500);
+    struct history gather = {0};
+    judge(&gather, &anna, LEDGER_MISSED, 10000, 10000);
+    judge(&gather, &anna, LEDGER_MISSED, 100000, 103000);
+    judge(&gather, &anna, LEDGER_MISSED, 104000, 105000);
+    history_join(&gather, know_this_trigger, trigger);
+    assert_rows(&gather, "10-10 missed, 100-105 missed");
+    due_free(trigger);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -267,6 +289,7 @@ int main(void)
         cmocka_unit_test(a_range_is_a_row_a_due_time_each_with_its_own_times),
         cmocka_unit_test(a_due_time_of_a_range_that_also_ran_elsewhere_is_doubled),
         cmocka_unit_test(copies_are_the_disks_that_have_what_decides),
+        cmocka_unit_test(what_was_judged_before_the_schedule_began_is_no_neighbour),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

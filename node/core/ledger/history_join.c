@@ -46,12 +46,18 @@ static int64_t step_ms(const struct history_due *stretch)
                               : 0;
 }
 
+static bool is_next(const struct due *trigger, int64_t after_ms, int64_t due_ms)
+{
+    int64_t next_ms;
+    return due_next(trigger, after_ms, &next_ms) && next_ms == due_ms;
+}
+
 // Nothing is due between the end of the one and the beginning of the other.
 static bool adjoin(const struct history_due *a, const struct history_due *b, const struct due *trigger)
 {
-    int64_t next_ms, last_ms = a->count > 1 ? a->last_due_ms : a->key.due_ms;
-    if (trigger)
-        return due_next(trigger, last_ms, &next_ms) && next_ms == b->key.due_ms;
+    int64_t last_ms = a->count > 1 ? a->last_due_ms : a->key.due_ms;
+    if (trigger) // a clock that was behind made due what lies before the schedule
+        return is_next(trigger, last_ms - 1, last_ms) && is_next(trigger, last_ms, b->key.due_ms);
     int64_t step = step_ms(a) ? step_ms(a) : step_ms(b);
     return step > 0 && b->key.due_ms - last_ms == step;
 }
