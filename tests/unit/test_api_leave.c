@@ -144,6 +144,23 @@ static void what_others_do_not_have_yet_is_handed_over_first(void **state)
     assert_int_equal(stage(), ANSWER_LEAVING);
 }
 
+static void who_leaves_emits_nothing(void **state)
+{
+    (void)state;
+    leave();
+    support_client_ask(room, (struct control_request){.kind = CONTROL_EMIT, .job = "main/deploy"});
+    assert_non_null(strstr(support_client_hear(room)->last.text, "is leaving the fleet"));
+}
+
+static void who_has_said_that_it_leaves_ends_though_nobody_waits(void **state)
+{
+    (void)state;
+    leave();
+    answer_client_gone(&room->answers, SUPPORT_CLIENT);
+    look_again(1500);
+    assert_non_null(support_room_next(room, EFFECT_EXIT));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -154,6 +171,8 @@ int main(void)
         SUPPORT_ROOM_TEST(the_only_node_leaves_at_once),
         SUPPORT_ROOM_TEST(whoever_leaves_waits_for_somebody_to_hear_it_but_not_for_ever),
         SUPPORT_ROOM_TEST(what_others_do_not_have_yet_is_handed_over_first),
+        SUPPORT_ROOM_TEST(who_leaves_emits_nothing),
+        SUPPORT_ROOM_TEST(who_has_said_that_it_leaves_ends_though_nobody_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -174,6 +174,17 @@ static void while_the_disk_is_read_people_are_asked_to_wait(void **state)
     support_record_deinit(&record);
 }
 
+// Seed 1110000940.
+static void who_leaves_takes_nothing_along(void **state)
+{
+    (void)state;
+    struct support_record record = definition_by(&room->paper.alice, "backup");
+    api_request(&room->api, CLIENT + 1,
+                &(struct control_request){.kind = CONTROL_LEAVE, .job = "", .run = ""});
+    refused(&record, "is leaving the fleet");
+    buffer_deinit(&record.envelope);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -184,6 +195,7 @@ int main(void)
         SUPPORT_ROOM_TEST(a_wrong_clock_or_a_broken_disk_takes_no_changes),
         SUPPORT_ROOM_TEST(when_the_disk_breaks_nobody_waits_for_ever),
         SUPPORT_ROOM_TEST(while_the_disk_is_read_people_are_asked_to_wait),
+        SUPPORT_ROOM_TEST(who_leaves_takes_nothing_along),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

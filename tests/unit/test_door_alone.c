@@ -172,6 +172,13 @@ static void a_token_that_was_taken_back_lets_nobody_in(void **state)
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
+static void who_leaves_lets_nobody_in(void **state)
+{
+    (void)state;
+    api_request(&room->api, 1, &(struct control_request){.kind = CONTROL_LEAVE, .job = "", .run = ""});
+    is_refused("camera", "is leaving the fleet");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +189,7 @@ int main(void)
         TEST(a_door_that_does_not_know_the_time_lets_nobody_in),
         TEST(an_invite_lasts_to_its_last_millisecond),
         TEST(a_token_that_was_taken_back_lets_nobody_in),
+        TEST(who_leaves_lets_nobody_in),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

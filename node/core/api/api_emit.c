@@ -36,6 +36,8 @@ static int emit(struct api *api, struct event_record *event, struct intake_note 
 
 static const char *refuse_early(const struct api *api)
 {
+    if (answer_is_leaving(api->answers))
+        return "this node is leaving the fleet, so it emits nothing; use another node";
     if (!clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it emits nothing; set the clock, or `katydid clock "
                "trust`";

@@ -28,18 +28,18 @@ static bool is_run_order(const struct envelope *envelope)
 // What starts something waits for room: taken now, it would be carried out and then forgotten.
 static const char *refuse_early(const struct api *api, struct bytes record)
 {
+    if (answer_is_leaving(api->answers))
+        return "this node is leaving the fleet, so it takes no changes; use another node";
     if (!clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it takes no changes; use another node, set the clock, "
-               "or "
-               "`katydid clock trust`";
+               "or `katydid clock trust`";
     struct envelope envelope;
     if (api->self->storage == EVENT_STORAGE_FAILED)
         return "this node's disk does not keep what is written to it; use another node and replace the disk";
     if (api->self->storage == EVENT_STORAGE_FULL && !envelope_parse(record, &envelope) &&
         (envelope.kind == ENVELOPE_DEFINITION || envelope.kind == ENVELOPE_EVENT || is_run_order(&envelope)))
         return "this node's disk is full: it takes pauses and deletes, but no new definitions, no events and "
-               "no "
-               "orders to run; free some space";
+               "no orders to run; free some space";
     return NULL;
 }
 

@@ -99,8 +99,16 @@ void answer_last(struct answers *answers, uint64_t client, uint32_t exit_status,
 void answer_client_gone(struct answers *answers, uint64_t client)
 {
     for (size_t i = answers->count; i-- > 0;)
-        if (answers->items[i]->client == client)
+        if (answers->items[i]->client == client && answers->items[i]->stage != ANSWER_LEAVING)
             answer_end(answers, answers->items[i]);
+}
+
+bool answer_is_leaving(const struct answers *answers)
+{
+    for (size_t i = 0; i < answers->count; i++)
+        if (answers->items[i]->kind == CONTROL_LEAVE)
+            return true;
+    return false;
 }
 
 struct answer *answer_find(struct answers *answers, uint64_t query)

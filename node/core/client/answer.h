@@ -110,7 +110,10 @@ void answers_deinit(struct answers *answers);
 struct answer *answer_new(struct answers *answers, uint64_t client, const struct control_request *request);
 struct answer *answer_find(struct answers *answers, uint64_t query); // NULL: nobody waits for it any more
 void answer_end(struct answers *answers, struct answer *answer);     // forgets it
+// Its answers end, but for a leave that the others were told of: that is seen through.
 void answer_client_gone(struct answers *answers, uint64_t client);
+// Somebody has asked this node to leave: whatever it took on now might go with it.
+bool answer_is_leaving(const struct answers *answers);
 
 void answer_unreachable(struct answer *answer, const char *name); // it could not be asked, or did not answer
 // Has it waited as long as it may? So has one that is over.

@@ -8,6 +8,7 @@
 #include "gossip/members.h"
 #include "gossip/random.h"
 #include "node/core/calendar/instant.h"
+#include "node/core/client/answer.h"
 #include "node/core/intake/intake.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/clock.h"
@@ -148,6 +149,10 @@ static bool is_closed(struct intake *intake, struct link *link, const struct inv
         (void)refuse(intake, link, "this token was taken back; ask for a new one with `katydid invite`");
     else if (uses->next >= invite->uses)
         (void)refuse_used(intake, link, uses);
+    else if (answer_is_leaving(intake->answers))
+        (void)refuse(intake, link,
+                     "%s is leaving the fleet; ask another node for a token with `katydid invite`",
+                     fleet_node_name(intake->fleet, &intake->self->id));
     else if (!clock_is_trusted(intake->self))
         (void)refuse(intake, link,
                      "%s does not trust its clock, so it cannot tell whether this token has expired",
