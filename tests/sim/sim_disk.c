@@ -261,7 +261,9 @@ void sim_disk_attach(struct sim_disk *disk)
     disk->state = EVENT_STORAGE_OK;
     disk->is_busy = disk->is_loading = true;
     disk->is_late = false;
-    digests_forget_all(&disk->database.digests); // they were in the memory of the process before
+    // Both were in the memory of the process before.
+    digests_forget_all(&disk->database.digests);
+    quota_deinit(&disk->database.quota);
     sim_after(sim, sim_between(sim, LOAD_MIN_MS, LOAD_MAX_MS), work, disk, disk->number);
 }
 
