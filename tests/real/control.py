@@ -5,7 +5,7 @@ import os
 import socket
 import struct
 
-STATUS, MEMBERS, EMIT = 1, 2, 15  # proto/control.h, enum control_request_kind
+STATUS, EMIT = 1, 15  # proto/control.h, enum control_request_kind
 
 
 def varint(number):
@@ -22,8 +22,8 @@ def field(number, value):
     return varint(number << 3 | 2) + varint(len(value)) + value
 
 
-def fields(message, last=1 << 29):
-    """{number: last value} of the fields that are numbers or bytes, up to that number."""
+def fields(message):
+    """{number: last value} of the fields that are numbers or bytes."""
     found, at = {}, 0
 
     def number():
@@ -39,8 +39,6 @@ def fields(message, last=1 << 29):
 
     while at < len(message):
         tag = number()
-        if tag >> 3 > last:
-            break
         if tag & 7 == 0:
             found[tag >> 3] = number()
         else:
@@ -95,10 +93,8 @@ def count(node, what):
     except OSError:
         return 0
     try:
-        if what == "jobs":
-            here = field(1, STATUS) + field(15, 1)  # no other node is asked
-            return sum(fields(reply[10]).get(13, 0) for reply in client.replies(here) if 10 in reply)
-        return sum(not fields(reply[11], 3).get(3) for reply in client.replies(field(1, MEMBERS)) if 11 in reply)
+        here, number = field(1, STATUS) + field(15, 1), {"members": 10, "jobs": 13}[what]  # no other node is asked
+        return sum(fields(reply[10]).get(number, 0) for reply in client.replies(here) if 10 in reply)
     except EOFError:
         return 0
     finally:
