@@ -353,13 +353,22 @@ static void contact_seed(struct gossip *gossip)
         outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_CONTACT, .address = *seed});
 }
 
+// A newcomer remembers no members, yet they are there, and own jobs. Its list equals that of an inviter who
+// has just started and said nothing of itself.
+static bool awaits_strangers(const struct gossip *gossip)
+{
+    size_t count = gossip->members.count;
+    return gossip->seed_count && count < gossip->admitted_count &&
+           (count == 1 || !gossip_was_equal(gossip, GOSSIP_MEMBERS));
+}
+
 static void settle(struct gossip *gossip)
 {
     if (introducer_left_ms(gossip)) // those who are left alone have yet to be asked
         gossip->settle_ms = MAX_OF(gossip->settle_ms, gossip->now_ms + introducer_left_ms(gossip) +
                                                           spread_ms(gossip) + gossip->interval_ms);
     bool is_over = gossip->now_ms >= gossip->settle_ms;
-    bool is_waiting = false;
+    bool is_waiting = awaits_strangers(gossip);
     for (size_t i = 0; i < gossip->members.count && (is_over || !is_waiting); i++) {
         struct members_node *node = gossip->members.nodes[i];
         if (!members_is_live(node) || node->heard)

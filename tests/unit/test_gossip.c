@@ -586,6 +586,22 @@ static void one_seed_replays_bit_for_bit(void **state)
     assert_false(hash_equal(&first, &other));
 }
 
+// Seed 1120001169: the table came before any word of its inviter, and it took the jobs without asking.
+static void a_newcomer_waits_for_those_it_does_not_know_but_not_for_ever(void **state)
+{
+    (void)state;
+    struct gossip *gossip = gossip_new(&(struct gossip_options){.self = {{1}}, .now_ms = 1000});
+    struct support_fleet *fleet = formed(2, 1);
+    gossip_add_seed(gossip, &fleet->nodes[0].address);
+    gossip_set_admitted(gossip, 2);
+    for (uint64_t ms = 0; ms < 20000; ms += 100) {
+        gossip_advance(gossip, 1000 + ms, 0, 0);
+        assert_int_equal(gossip_is_settled(gossip), ms >= 2 * suspicion_minimum_ms(1) + 3000);
+    }
+    gossip_free(gossip);
+    support_fleet_free(fleet);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -616,6 +632,7 @@ int main(void)
         cmocka_unit_test(who_left_stays_away),
         cmocka_unit_test(who_leaves_does_not_take_it_back),
         cmocka_unit_test(one_seed_replays_bit_for_bit),
+        cmocka_unit_test(a_newcomer_waits_for_those_it_does_not_know_but_not_for_ever),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
