@@ -225,6 +225,19 @@ static void nobody_waits_for_ever_for_what_a_run_was(void **state)
     assert_int_equal(room->schedule.strays.count, 0);
 }
 
+// Seed 1120005580. While the others are asked the core goes on as if the clock had not been set; the runner
+// does not.
+static void a_start_by_the_calendar_is_not_repeated_before_the_clock_shows_its_time(void **state)
+{
+    (void)state;
+    (void)start(support_definition("backup"));
+    job->needs_clock = true;
+    support_room_pass(room, 10000);
+    room->self.clock.correction_ms = 3600000;
+    run_events_tick(&room->schedule);
+    assert_null(support_room_next_frame(room, FRAME_START));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -240,6 +253,7 @@ int main(void)
         SUPPORT_ROOM_TEST(a_run_that_outlived_its_process_is_adopted),
         SUPPORT_ROOM_TEST(a_run_of_a_job_that_is_not_known_yet_waits_for_it),
         SUPPORT_ROOM_TEST(nobody_waits_for_ever_for_what_a_run_was),
+        SUPPORT_ROOM_TEST(a_start_by_the_calendar_is_not_repeated_before_the_clock_shows_its_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

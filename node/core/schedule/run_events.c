@@ -351,7 +351,10 @@ static void look_at_start(struct schedule *schedule, struct run *run)
     bool is_ours = !job || !job->row || job->life != run->life || job->tenure.role == TENURE_OWNER;
     // Whoever was stopped first hears what the runner said meanwhile.
     uint64_t since_ms = MAX_OF(run->sent_ms, schedule->fleet->returned_ms);
-    bool is_early = run->key.due_ms > schedule->self->wall_ms; // the clock was set since
+    // The clock was set since. For the calendar the runner goes by what it shows.
+    int64_t correction_ms =
+        is_ours && job && job->row && job->needs_clock ? schedule->self->clock.correction_ms : 0;
+    bool is_early = run->key.due_ms > schedule->self->wall_ms - MAX_OF(correction_ms, 0);
     if (schedule->self->now_ms - since_ms < RUNS_START_AGAIN_MS || is_early)
         return;
     if (is_ours) {
