@@ -105,6 +105,15 @@ class Starting(story.Story):
         for words in ("no node lives here", "katydid init", "katydid join"):
             self.assertIn(words, said)
 
+    def test_who_leaves_unheard_is_told_so(self):
+        self.node.start()
+        two = self.fleet.join("two", self.node)
+        self.node.kill()
+        two.run("add", "lost", "--every", "1h", *fleet.USER, "--", "true")
+        said = two.run("leave").stderr
+        self.assertIn("may have reached nobody", said)
+        self.assertIn("katydid expel two", said)
+
     def test_a_node_that_left_is_not_started_again(self):
         self.node.start()
         two = self.fleet.join("two", self.node)

@@ -133,7 +133,9 @@ static bool wait_for_bytes(struct client *client)
         }
         if (client->waits_for_ever)
             continue;
-        if (waited_ms >= CLIENT_NOTICE_MS && !is_said)
+        if (waited_ms >= CLIENT_NOTICE_MS && !is_said && client->awaited)
+            print_notice("waiting for %s ...", client->awaited);
+        else if (waited_ms >= CLIENT_NOTICE_MS && !is_said)
             print_notice("waiting for the agent at %s to answer ...", client->directory);
         is_said = is_said || waited_ms >= CLIENT_NOTICE_MS;
         if (waited_ms >= CLIENT_ANSWER_MS) {

@@ -17,6 +17,7 @@ struct client {
     char *directory; // owned: DIR
     int socket;
     bool waits_for_ever;   // no limit on the next replies: follow, wait
+    const char *awaited;   // what a slow answer waits for, in words; NULL: the agent
     struct buffer input;   // owned
     struct arena arena;    // of the reply handed out last
     struct arena kept;     // of what client_ask handed out

@@ -157,6 +157,8 @@ static void print_token(const struct command_line *line, const struct inviting *
         print_notice("give it to `katydid join -` on the new machine, on stdin; it lets %u machine%s in and "
                      "expires %s",
                      inviting->invite.uses, inviting->invite.uses == 1 ? "" : "s", when);
+        if (inviting->expels.size)
+            print_notice("once it is used, the present %s is expelled", command_line_find(line, "replace"));
     }
     sodium_memzero(text.data, text.size);
     buffer_deinit(&text);

@@ -83,9 +83,10 @@ static void add_operator(struct grid *grid, const struct zone_file *zone,
     grid_add(grid, operator_->name);
     grid_add_format(grid, "%.8s", id);
     const char *state = state_of(operator_);
-    grid_add_colour(grid, state, strcmp(state, "valid") == 0 ? TERMINAL_GREEN : TERMINAL_RED);
+    bool is_valid = strcmp(state, "valid") == 0;
+    grid_add_colour(grid, state, is_valid ? TERMINAL_GREEN : TERMINAL_RED);
     grid_add(grid, until);
-    grid_add(grid, (const char *)scope.data);
+    grid_add(grid, is_valid ? (const char *)scope.data : "nothing");
     buffer_deinit(&scope);
 }
 

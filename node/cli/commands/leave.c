@@ -208,12 +208,11 @@ static int tell_fleet(const struct command_line *line, struct client *client, bo
         free(directory);
         return status;
     }
-    if (client_tell(client, &request) != COMMAND_DONE) {
+    client->awaited = "the others to have what is kept here; once they were told, Ctrl-C does not stop it";
+    if (client_tell(client, &request) != COMMAND_DONE)
         agent_dir_take_back_leave(directory);
-        status = client_end(client);
-    }
     free(directory);
-    return status;
+    return client_end(client);
 }
 
 // Tells the fleet, ends the agent and notes that the node has left; `is_erased` clears DIR away too. A

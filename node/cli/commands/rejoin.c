@@ -15,6 +15,7 @@ static int rejoin(const struct command_line *line, struct client *client, const 
     }
     const struct control_request request = {
         .kind = CONTROL_REJOIN, .names = names, .name_count = host->count};
+    client->awaited = "a node to answer there";
     if (client_tell(client, &request) != COMMAND_DONE)
         return client_end(client);
     if (command_line_has(line, "json"))

@@ -145,8 +145,13 @@ void api_leave_more(struct api *api, struct answer *answer)
 {
     bool is_lost =
         has_others(api) && (!gossip_is_shared(api->fleet->gossip) || replication_waits(api->ledger));
-    answer_last(api->answers, answer->client, 0, "left the fleet; this node's agent ends now%s",
-                is_lost ? "; what was written here last may have reached nobody" : "");
+    if (is_lost)
+        answer_last(api->answers, answer->client, 0,
+                    "what was written here last may have reached nobody, nor that this node left; "
+                    "where the others still wait for it: `katydid expel %s`",
+                    fleet_node_name(api->fleet, &api->self->id));
+    else
+        answer_last(api->answers, answer->client, 0, "%s", "");
     answer_end(api->answers, answer);
     outbox_exit(&api->self->outbox);
 }
