@@ -116,10 +116,10 @@ static void of_many_the_last_line_says_how_many_more(void **state)
         snprintf(name, sizeof name, "job-%d", i);
         jobs_set_problem(job_called(name), "trigger 1: no such day");
     }
-    const struct problems problems = find();
+    const struct problems problems = find(); // a copy: its `list` points to what is gone
     assert_int_equal(problems.count, PROBLEMS_COUNT_MAX);
-    assert_non_null(strstr(problems.list[0], "`katydid edit job-0`"));
-    assert_string_equal(problems.list[PROBLEMS_COUNT_MAX - 1], "and 5 more");
+    assert_non_null(strstr(problems.text[0], "`katydid edit job-0`"));
+    assert_string_equal(problems.text[PROBLEMS_COUNT_MAX - 1], "and 5 more");
 }
 
 static void what_jobs_share_counts_once_where_no_line_is_left(void **state)
@@ -143,7 +143,7 @@ static void what_jobs_share_counts_once_where_no_line_is_left(void **state)
     (void)zones_find(&room->self, "Mars/Olympus", &problem);
     strcpy(room->self.zones.items[0].problem, "time zone Mars/Olympus is unknown: install or update tzdata");
     const struct problems problems = find();
-    assert_string_equal(problems.list[PROBLEMS_COUNT_MAX - 1], "and 1 more");
+    assert_string_equal(problems.text[PROBLEMS_COUNT_MAX - 1], "and 1 more");
 }
 
 static void who_is_out_hears_of_nothing_else(void **state)
@@ -198,9 +198,9 @@ static void what_is_wrong_here_comes_first(void **state)
     strcpy(room->self.clock.reason, "it is 100 s behind the clocks of 3 others");
     const struct problems problems = find();
     assert_int_equal(problems.count, 4);
-    assert_non_null(strstr(problems.list[0], "the disk does not keep"));
-    assert_non_null(strstr(problems.list[2], "100 s behind the clocks of 3 others; set it"));
-    assert_non_null(strstr(problems.list[3], "job backup"));
+    assert_non_null(strstr(problems.text[0], "the disk does not keep"));
+    assert_non_null(strstr(problems.text[2], "100 s behind the clocks of 3 others; set it"));
+    assert_non_null(strstr(problems.text[3], "job backup"));
 }
 
 static void zone_data_that_differ_are_told_with_both_versions(void **state)
