@@ -169,6 +169,28 @@ static void what_is_about_another_due_time_is_left_out(void **state)
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
 
+static void a_claim_within_a_stretch_has_its_verdict(void **state)
+{
+    (void)state;
+    const struct event_row claim = {.kind = EVENT_ROW_CLAIM,
+                                    .signer = other,
+                                    .is.claim = support_room_claim(room, job, minute(5), &other)};
+    struct event_row stretch = {.kind = EVENT_ROW_VERDICT, .signer = other};
+    stretch.is.verdict = (struct ledger_verdict){.occurrence = claim.is.claim.occurrence,
+                                                 .last_due_ms = minute(6),
+                                                 .count = 3,
+                                                 .status = LEDGER_SKIPPED,
+                                                 .reason = "paused by ann"};
+    stretch.is.verdict.occurrence.due_ms = minute(4);
+    ask(minute(5));
+    support_client_row(room, &claim, &other);
+    support_client_row(room, &stretch, &other);
+    support_client_rows_done(room);
+    const struct control_why *told = &hear()->replies[0].is.why;
+    assert_int_equal(told->status, LEDGER_SKIPPED);
+    assert_string_equal(told->reason, "paused by ann");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -178,6 +200,7 @@ int main(void)
         TEST(lines_of_all_nodes_are_put_in_order_and_told_once),
         TEST(what_a_node_says_of_itself_is_told_if_it_had_to_do_with_it),
         TEST(what_is_about_another_due_time_is_left_out),
+        TEST(a_claim_within_a_stretch_has_its_verdict),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

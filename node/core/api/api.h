@@ -81,6 +81,8 @@ void api_look_again(struct api *api, struct answer *answer); // what became of t
 // `trigger_text`: room for the words of its trigger, which the row points to.
 struct control_run api_run_row(struct api *api, const struct history_due *due,
                                char trigger_text[TRIGGER_TEXT_SIZE]);
+// Afterwards each due time that was gathered is told once, with the verdict of the stretch it lay in.
+void api_part_history(const struct api *api, struct answer *answer);
 
 // api_logs.c
 void api_logs(struct api *api, uint64_t client, const struct control_request *request);

@@ -206,9 +206,14 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
     ask_fleet(api->intake, answer, &query);
 }
 
-void api_runs_done(struct api *api, struct answer *answer)
+void api_part_history(const struct api *api, struct answer *answer)
 {
     history_part(&answer->gather, find_trigger, api);
+}
+
+void api_runs_done(struct api *api, struct answer *answer)
+{
+    api_part_history(api, answer);
     for (size_t i = 0; i < answer->gather.count; i++)
         add_live(api, answer, &answer->gather.items[i]);
     if (!answer->run_prefix[0])

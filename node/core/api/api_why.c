@@ -371,6 +371,7 @@ static int64_t newest_ms(const struct api *api, const struct answer *answer, con
 
 void api_why_done(struct api *api, struct answer *answer)
 {
+    api_part_history(api, answer);
     history_sort(&answer->gather);
     const struct history_due *due = choose(api, answer);
     if (answer->stage == ANSWER_GATHERING) {
