@@ -265,6 +265,27 @@ static void a_verdict_that_may_be_undone_settles_nothing(void **state)
     is_settled(1);
 }
 
+// Seed 69: its disk was put back to before that life began, and nobody passes on what is deleted.
+static void an_own_claim_of_a_life_that_is_unknown_here_is_closed(void **state)
+{
+    (void)state;
+    struct definition definition = defined();
+    struct event_row claim = claim_by(&room->self.id, 20);
+    definition.spread = DEFINITION_SPREAD_ALL;
+    claim.is.claim.occurrence.life = 3;
+    claim.is.claim.occurrence.target = room->self.id;
+    job = support_room_job(room, &definition);
+    support_room_take(room, support_delete(&room->paper, &room->paper.alice, "backup", 4, OVER * MINUTE_MS));
+    follow();
+    struct answer *answer = look();
+    past_answered(&room->intake, answer);
+    history_row(&answer->gather, &claim, &room->self.id);
+    past_answered(&room->intake, answer);
+    is_verdict(0, LEDGER_MISSED, 20, 20);
+    assert_int_equal(room->ledger.writer.verdicts[0].occurrence.life, 3);
+    is_settled(1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -277,6 +298,7 @@ int main(void)
         TEST(a_deleted_job_has_missed_what_came_before_its_end),
         TEST(who_is_not_first_waits_a_minute_for_each_before_it),
         TEST(a_verdict_that_may_be_undone_settles_nothing),
+        TEST(an_own_claim_of_a_life_that_is_unknown_here_is_closed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 #include "node/core/intake/past.h"
 
 #include "crdt/table.h"
+#include "crdt/table_job.h"
 #include "crdt/table_record.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/trigger_error.h"
@@ -226,11 +227,22 @@ static bool is_nobodys(const struct intake *intake, const struct past_item *item
            !known_find(&job->known, &due->key);
 }
 
+// A disk that was put back has forgotten the lives that came and went since; only this node closes its claims
+// of them.
+static bool is_of_forgotten_life(const struct intake *intake, const struct past_item *item,
+                                 const struct history_due *due)
+{
+    const struct table_job *row = item->is_end_unheard ? jobs_row(intake->jobs, item->job) : NULL;
+    return row && due->life > item->life && due->life < row->life &&
+           node_id_equal(&due->key.target, &intake->self->id);
+}
+
 // With a life all claims of it end, those of the schedules it had before among them.
 static bool is_to_close(const struct intake *intake, const struct past_item *item,
                         const struct history_due *due)
 {
-    bool is_of_life = past_concerns(intake, &due->key.target) && due->life == item->life &&
+    bool is_of_life = past_concerns(intake, &due->key.target) &&
+                      (due->life == item->life || is_of_forgotten_life(intake, item, due)) &&
                       strcmp(due->job, item->job) == 0;
     return item->is_deleted ? is_of_life : is_nobodys(intake, item, due);
 }
@@ -288,7 +300,7 @@ static void close_claim(struct intake *intake, const struct past_view *view, con
     const struct history_run *run = &due->runs[due->run_count - 1];
     snprintf(reason, sizeof reason, "%.63s %s", fleet_node_name(intake->fleet, &run->executor),
              fate == FATE_LOST ? "died after claiming" : "had claimed it and gave it up");
-    const struct ledger_verdict verdict = {.occurrence = jobs_occurrence(&view->job, &due->key),
+    const struct ledger_verdict verdict = {.occurrence = known_occurrence(due->job, due->life, &due->key),
                                            .last_due_ms = due->key.due_ms,
                                            .count = 1,
                                            .status = fate == FATE_LOST ? LEDGER_LOST : LEDGER_MISSED,
