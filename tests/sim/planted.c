@@ -25,6 +25,18 @@ static void ended(void *context, uint64_t seed, const struct sim_world_result *r
     memcpy(finding->failure, result->failure, sizeof finding->failure);
 }
 
+// A life that fails by itself proves nothing about a mistake.
+static bool fails_by_itself(uint64_t seed)
+{
+    struct finding finding = {0};
+    uint64_t failed;
+    plants_choose(NULL);
+    lives_run(&(struct lives){.first = seed, .count = 1, .parallel = 1}, ended, &finding, &failed);
+    if (failed)
+        printf("planted: seed %llu FAILS WITHOUT A MISTAKE: %s\n", (unsigned long long)seed, finding.failure);
+    return failed > 0;
+}
+
 static bool is_found(const struct plant *plant, const struct lives *lives)
 {
     struct finding finding = {.since_s = lives_seconds_now()};
@@ -39,7 +51,7 @@ static bool is_found(const struct plant *plant, const struct lives *lives)
     else
         printf("planted: rule %u: %s (%s): NOT FOUND in %llu seeds, %.1f s\n", plant->rule, plant->what,
                plant->name, (unsigned long long)done, seconds);
-    return failed > 0;
+    return failed && !fails_by_itself(finding.seed);
 }
 
 int main(int argc, char **argv)

@@ -318,8 +318,7 @@ WRAP(void, judge_acked, struct gossip *gossip, struct members_node *node, const 
 
 void __wrap_judge_acked(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
 {
-    static unsigned count;
-    if (!is_planted(ACKS_DO_NOT_COUNT) || ++count % 400 > 40)
+    if (!is_planted(ACKS_DO_NOT_COUNT))
         __real_judge_acked(gossip, node, ack);
 }
 
@@ -357,12 +356,29 @@ void __wrap_ask_fleet(struct intake *intake, struct answer *answer, struct effec
     __real_ask_fleet(intake, answer, query);
 }
 
+// Of a living node: that the dead carry nothing out is another rule.
+static bool is_left_to_another(const struct schedule *schedule, const struct known_due *due)
+{
+    const struct known_attempt *open =
+        due && is_planted(CLAIMS_ARE_BELIEVED) ? known_open_attempt(due) : NULL;
+    return open && !node_id_equal(&open->executor, &schedule->self->id) &&
+           !fleet_is_gone(schedule->fleet, &open->executor);
+}
+
+// An owner meets a claim twice: when it comes to its due time, and when it looks at the whole job.
 WRAP(bool, recovery_known, struct schedule *schedule, struct job *job, const struct known_key *key);
+WRAP(void, recovery_of_due, struct schedule *schedule, struct job *job, const struct known_due *due);
 
 bool __wrap_recovery_known(struct schedule *schedule, struct job *job, const struct known_key *key)
 {
-    bool is_left = is_planted(CLAIMS_ARE_BELIEVED) && __real_known_find(&job->known, key);
-    return is_left || __real_recovery_known(schedule, job, key);
+    return is_left_to_another(schedule, known_find(&job->known, key)) ||
+           __real_recovery_known(schedule, job, key);
+}
+
+void __wrap_recovery_of_due(struct schedule *schedule, struct job *job, const struct known_due *due)
+{
+    if (!is_left_to_another(schedule, due))
+        __real_recovery_of_due(schedule, job, due);
 }
 
 WRAP(void, beacon_heard, struct core *core, const struct address *from, struct bytes packet);
