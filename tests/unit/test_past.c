@@ -281,7 +281,7 @@ static void an_own_claim_of_a_life_that_is_unknown_here_is_closed(void **state)
     past_answered(&room->intake, answer);
     history_row(&answer->gather, &claim, &room->self.id);
     past_answered(&room->intake, answer);
-    is_verdict(0, LEDGER_MISSED, 20, 20);
+    is_verdict(0, LEDGER_LOST, 20, 20); // it may have run
     assert_int_equal(room->ledger.writer.verdicts[0].occurrence.life, 3);
     is_settled(1);
 }

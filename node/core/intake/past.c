@@ -279,7 +279,8 @@ static enum fate fate_of(const struct intake *intake, const struct answer *answe
         bool is_fresh = intake->self->wall_ms < MAX_OF(history_time_ms(due), run->claimed_ms) + PAST_GRACE_MS;
         if (lives(intake, answer, run) || waits(intake, due) || (!is_gone && is_fresh))
             return FATE_GOES_ON;
-        if (is_gone && history_time_ms(due) <= intake->self->wall_ms)
+        bool is_forgotten = is_of_forgotten_life(intake, &intake->past.ask, due);
+        if ((is_gone || is_forgotten) && history_time_ms(due) <= intake->self->wall_ms)
             fate = FATE_LOST;
     }
     return fate;
