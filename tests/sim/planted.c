@@ -28,12 +28,17 @@ static void ended(void *context, uint64_t seed, const struct sim_world_result *r
 // A life that fails by itself proves nothing about a mistake.
 static bool fails_by_itself(uint64_t seed)
 {
+    static uint64_t sound[64]; // the first few seeds find most mistakes: each is tried once
     struct finding finding = {0};
     uint64_t failed;
+    if (sound[seed % COUNT_OF(sound)] == seed)
+        return false;
     plants_choose(NULL);
     lives_run(&(struct lives){.first = seed, .count = 1, .parallel = 1}, ended, &finding, &failed);
     if (failed)
         printf("planted: seed %llu FAILS WITHOUT A MISTAKE: %s\n", (unsigned long long)seed, finding.failure);
+    else
+        sound[seed % COUNT_OF(sound)] = seed;
     return failed > 0;
 }
 
