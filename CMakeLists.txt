@@ -9,6 +9,7 @@ list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/tools/cmake")
 
 option(KATYDID_SANITIZE "address and undefined behaviour sanitizers" OFF)
 option(KATYDID_TESTING "test hooks: clock offset, hostile network process, crash points" OFF)
+option(KATYDID_STATIC "the libraries, but for the C library, become part of the program" OFF)
 option(KATYDID_TESTS "build the tests" ON)
 option(KATYDID_WERROR "warnings are errors" OFF)
 option(KATYDID_COVERAGE "line coverage for gcovr" OFF)

@@ -1,13 +1,26 @@
 # packages.cmake - the libraries from Debian packages, found with pkg-config.
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
-pkg_check_modules(uv REQUIRED IMPORTED_TARGET libuv)
-pkg_check_modules(sodium REQUIRED IMPORTED_TARGET libsodium)
-pkg_check_modules(protobuf_c REQUIRED IMPORTED_TARGET libprotobuf-c)
-pkg_check_modules(sqlite REQUIRED IMPORTED_TARGET sqlite3)
-pkg_check_modules(yaml REQUIRED IMPORTED_TARGET yaml-0.1)
-pkg_check_modules(jansson REQUIRED IMPORTED_TARGET jansson)
-pkg_check_modules(zstd REQUIRED IMPORTED_TARGET libzstd)
+
+# PkgConfig::NAME. With KATYDID_STATIC it is the first of the archives that the machine has, else the shared
+# library: each of those costs every process its pages of relocations and every start the time to make them.
+function(library name module)
+    pkg_check_modules(${name} REQUIRED IMPORTED_TARGET GLOBAL ${module})
+    if(KATYDID_STATIC)
+        find_library(${name}_archive NAMES ${ARGN} HINTS ${${name}_LIBDIR})
+    endif()
+    if(KATYDID_STATIC AND ${name}_archive)
+        set_target_properties(PkgConfig::${name} PROPERTIES INTERFACE_LINK_LIBRARIES "${${name}_archive};m")
+    endif()
+endfunction()
+
+library(uv libuv libuv.a libuv_a.a)
+library(sodium libsodium libsodium.a)
+library(protobuf_c libprotobuf-c libprotobuf-c.a)
+library(sqlite sqlite3 libsqlite3.a)
+library(yaml yaml-0.1 libyaml.a)
+library(jansson jansson libjansson.a)
+library(zstd libzstd libzstd.a)
 if(KATYDID_TESTS)
     pkg_check_modules(cmocka REQUIRED IMPORTED_TARGET cmocka)
 endif()
