@@ -139,7 +139,7 @@ static void no_step_takes_longer_than_others_wait_for_a_word(void **state)
     for (uint8_t i = 0; i < NODE_COUNT; i++)
         (void)support_room_meet(room, (uint8_t)(OTHER + i), NULL);
     for (int i = 0; i < JOB_COUNT; i++) {
-        char name[8];
+        char name[NAME_ROOM];
         snprintf(name, sizeof name, "job-%d", i);
         const struct definition definition = support_definition(name);
         (void)fresh(&definition);

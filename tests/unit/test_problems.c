@@ -112,7 +112,7 @@ static void of_many_the_last_line_says_how_many_more(void **state)
 {
     (void)state;
     for (int i = 0; i < PROBLEMS_COUNT_MAX + 4; i++) {
-        char name[8];
+        char name[NAME_ROOM];
         snprintf(name, sizeof name, "job-%d", i);
         jobs_set_problem(job_called(name), "trigger 1: no such day");
     }
@@ -127,7 +127,7 @@ static void what_jobs_share_counts_once_where_no_line_is_left(void **state)
     (void)state;
     static const struct definition_trigger daily = {.kind = DEFINITION_CRON, .expression = "0 3 * * *"};
     const char *problem;
-    char name[8];
+    char name[NAME_ROOM];
     for (int i = 0; i < PROBLEMS_COUNT_MAX + 3; i++) {
         snprintf(name, sizeof name, "job-%02d", i);
         struct definition definition = support_definition(name);

@@ -202,7 +202,7 @@ static struct run_id start_program(struct support_runner *runner, const char *na
 static void a_program_that_does_not_answer_holds_up_its_own_job_alone(void **state)
 {
     struct support_runner *runner = *state;
-    char path[SUPPORT_DIR_ROOM + 16], name[16];
+    char path[SUPPORT_DIR_ROOM + 16], name[NAME_ROOM];
     int held = make_held_program(runner, path);
     struct run_id waits = start_program(runner, "waits", path, 0);
     for (int i = 0; i < 2 * STARTERS_COUNT; i++) { // more than are started at once

@@ -87,7 +87,7 @@ static void add_row(struct grid *grid, const struct preview *preview, const stru
                     int64_t before_ms, int64_t due_ms)
 {
     char local[LOCAL_TIME_ROOM], utc[INSTANT_TEXT_SIZE], distance[PRINT_ROOM], dst[DST_NOTE_TEXT_SIZE];
-    char mark[PREVIEW_MARK_ROOM], note[sizeof dst + ZONE_FILE_NAME_ROOM + PREVIEW_MARK_ROOM];
+    char mark[PREVIEW_MARK_ROOM], note[sizeof mark + ZONE_FILE_NAME_ROOM + sizeof ": " + sizeof dst];
     bool is_other = strcmp(shown->name, preview->zone.name) != 0;
     local_time_long(shown->zone, due_ms, local);
     instant_print(due_ms, utc);

@@ -47,17 +47,19 @@ bool run_events_show_ends(struct schedule *schedule, const struct hash *cause)
     return false;
 }
 
+enum { END_TEXT_ROOM = FRAME_REASON_ROOM + sizeof "; " + CAUSE_TEXT_ROOM };
+
 // What people read about the end; of what was not due by the calendar also what it was for.
 static void tell_end(const struct schedule *schedule, const struct job *job, const struct run *run,
-                     char out[CAUSE_TEXT_ROOM + FRAME_REASON_ROOM])
+                     char out[END_TEXT_ROOM])
 {
     char cause[CAUSE_TEXT_ROOM] = "";
     if (job && known_has_happened(&run->key))
         cause_tell(schedule->causes, job, &run->key, cause);
     if (known_is_backfill(&run->key))
         snprintf(cause, sizeof cause, "backfill");
-    snprintf(out, CAUSE_TEXT_ROOM + FRAME_REASON_ROOM, "%s%s%s", run->ended.reason,
-             run->ended.reason[0] && cause[0] ? "; " : "", cause);
+    snprintf(out, END_TEXT_ROOM, "%s%s%s", run->ended.reason, run->ended.reason[0] && cause[0] ? "; " : "",
+             cause);
 }
 
 // Its result would be taken for that of the run to come.
@@ -95,7 +97,7 @@ static void finish(struct schedule *schedule, struct run *run)
         job = NULL;
     if (finish_false(schedule, run, job))
         return;
-    char reason[CAUSE_TEXT_ROOM + FRAME_REASON_ROOM];
+    char reason[END_TEXT_ROOM];
     tell_end(schedule, job, run, reason);
     struct ledger_result result = {.run = run->id,
                                    .attempt = run->attempt,
