@@ -1,5 +1,6 @@
 # house.cmake - the compiler flags every room of ours is built with.
 # Generated code and the engines of test tools do not link `house`, so they are spared the warnings.
+include(CheckLinkerFlag)
 add_library(house INTERFACE)
 target_include_directories(house INTERFACE "${CMAKE_SOURCE_DIR}")
 target_compile_options(house INTERFACE
@@ -25,12 +26,21 @@ endforeach()
 
 if(KATYDID_SANITIZE)
     target_compile_options(house INTERFACE -fsanitize=address,undefined -fno-omit-frame-pointer
-        -fno-sanitize-recover=all)
-    target_link_options(house INTERFACE -fsanitize=address,undefined)
+        -fno-sanitize-recover=all -Og) # the simulator takes twice as long without
+    # Tests start the program thousands of times, and what the sanitizers know is megabytes of addresses.
+    target_link_options(house INTERFACE -fsanitize=address,undefined -no-pie)
+    check_linker_flag(C -fuse-ld=mold has_mold)
+    if(has_mold)
+        target_link_options(house INTERFACE -fuse-ld=mold)
+    endif()
 elseif(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
     target_compile_options(house INTERFACE -D_FORTIFY_SOURCE=2 -fstack-protector-strong
         -fstack-clash-protection -fPIE)
     target_link_options(house INTERFACE -pie -Wl,-z,relro,-z,now)
+    check_linker_flag(C "LINKER:--fatal-warnings,-z,pack-relative-relocs" packs_relocations)
+    if(packs_relocations) # each process reads them all
+        target_link_options(house INTERFACE LINKER:-z,pack-relative-relocs)
+    endif()
 endif()
 if(KATYDID_COVERAGE)
     target_compile_options(house INTERFACE --coverage)
