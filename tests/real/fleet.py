@@ -8,6 +8,7 @@
 #   KATYDID_ROUNDS    one count for every test that goes in rounds
 #   KATYDID_RESULTS   a file to which measured figures are added, one JSON object a line
 #   KATYDID_PATIENCE  how many times longer than usual to wait before giving up
+import concurrent.futures
 import json
 import os
 import shutil
@@ -22,6 +23,7 @@ import processes
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BINARY = os.environ.get("KATYDID_BINARY", os.path.join(ROOT, "build", "dev", "katydid"))
 PATIENCE = float(os.environ.get("KATYDID_PATIENCE", "1"))
+PAUSE_MAX_S = 0.02 if os.environ.get("KATYDID_FULL") == "1" else 0.4  # there, waits are measured
 USER = ["--user", "root"] if os.geteuid() == 0 else []
 
 DONE, FAILED, USAGE, NO_AGENT, NOT_FOUND, PARTIAL = range(6)
@@ -36,19 +38,32 @@ def count(small, full):
 
 def wait_until(condition, seconds, what):
     """What the condition gave as soon as it is true. Fails after so many seconds."""
-    deadline = time.monotonic() + seconds * PATIENCE
+    begun = time.monotonic()
+    deadline = begun + seconds * PATIENCE
     while True:
         value = condition()
         if value:
             return value
         if time.monotonic() > deadline:
             raise AssertionError(f"not within {seconds * PATIENCE:.0f} s: {what}; last: {value!r}")
-        time.sleep(0.05)
+        # Most conditions start a program, and what is long in coming need not be asked for all the time.
+        time.sleep(min(max((time.monotonic() - begun) / 10, 0.02), PAUSE_MAX_S))
+
+
+def wait_each(items, condition, seconds, what):
+    """Until it holds of all. To ask a hundred agents all the time would be a load of its own, and to ask them
+    one after the other adds its own time: so the first is waited for, then the others, two at once."""
+    def wait(item):
+        return wait_until(lambda: condition(item), seconds, f"{what}: {item}")
+    wait(items[0])
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        list(pool.map(wait, items[1:]))
 
 
 def report(test, what, value, unit="", goal=""):
     """A measured figure, for the reader and for the closing table of tools/measure."""
-    print(f"    {what}: {value} {unit}" + (f" (goal {goal})" if goal else ""), flush=True)
+    shown = round(value, 2) if isinstance(value, float) else value
+    print(f"    {what}: {shown} {unit}" + (f" (goal {goal})" if goal else ""), flush=True)
     if os.environ.get("KATYDID_RESULTS"):
         line = {"test": test, "what": what, "value": value, "unit": unit, "goal": goal}
         with open(os.environ["KATYDID_RESULTS"], "a", encoding="utf-8") as file:
@@ -64,6 +79,9 @@ class Node:
         self.log = os.path.join(fleet.folder, f"{name}.log")
         self.agent = None
         self.environment = {}
+
+    def __str__(self):
+        return self.name
 
     # ---- the command line ----
 

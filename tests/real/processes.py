@@ -2,13 +2,16 @@
 #
 # The test process is the reaper of all its descendants: whatever an agent started and lost comes back to
 # it, so everything can be ended by its id.
+import contextlib
 import ctypes
+import glob
 import os
 import signal
 import time
 
 PR_SET_PDEATHSIG = 1
 PR_SET_CHILD_SUBREAPER = 36
+_HAS_LISTS = os.path.exists("/proc/thread-self/children")  # else every process is asked for its parent
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -36,8 +39,16 @@ def is_running(pid):
     return status is not None and status[0] not in "ZX"
 
 
+def _listed_children_of(pid):
+    found = set()
+    for path in glob.glob(f"/proc/{pid}/task/*/children"):
+        with contextlib.suppress(OSError), open(path, encoding="ascii") as file:  # the thread may have ended
+            found.update(map(int, file.read().split()))
+    return found
+
+
 def children_of(pid):
-    pids = (int(name) for name in os.listdir("/proc") if name.isdigit())
+    pids = _listed_children_of(pid) if _HAS_LISTS else (int(name) for name in os.listdir("/proc") if name.isdigit())
     return sorted(child for child in pids if (_status(child) or ("", 0))[1] == pid)
 
 
