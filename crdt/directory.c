@@ -299,7 +299,7 @@ static int verify(const struct directory *directory, const struct authority_log 
     const struct directory_record *known = directory_find_record(directory, ret_id);
     if (known && (is_trusted || bytes_equal(directory_record_bytes(known), envelope->whole)))
         return DIRECTORY_KNOWN;
-    if (!is_trusted && envelope_verify(envelope, &log->fleet, key, ret_id) != 0)
+    if (!is_trusted && envelope_verify(envelope, &log->fleet, key, NULL) != 0)
         return DIRECTORY_FORGED;
     return known ? DIRECTORY_KNOWN : 0;
 }

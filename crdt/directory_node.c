@@ -6,7 +6,7 @@
 
 int directory_node_compare(const struct tree_node *node, const void *id)
 {
-    return memcmp(&((const struct directory_node *)(const void *)node)->id, id, sizeof(struct node_id));
+    return id_compare(&((const struct directory_node *)(const void *)node)->id, id, sizeof(struct node_id));
 }
 
 void directory_node_add(struct directory_node *node, struct directory_record *record)

@@ -63,7 +63,8 @@ struct bytes directory_record_bytes(const struct directory_record *record)
 
 int directory_record_compare(const struct tree_node *node, const void *id)
 {
-    return memcmp(&((const struct directory_record *)(const void *)node)->id, id, sizeof(struct record_id));
+    return id_compare(&((const struct directory_record *)(const void *)node)->id, id,
+                      sizeof(struct record_id));
 }
 
 int directory_record_compare_use(const struct tree_node *node, const void *admission)

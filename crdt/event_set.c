@@ -12,7 +12,8 @@ enum { MINUTE_MS = 60000 };
 
 static int compare_id(const struct tree_node *node, const void *key)
 {
-    return memcmp(&((const struct event_set_item *)(const void *)node)->id, key, sizeof(struct record_id));
+    return id_compare(&((const struct event_set_item *)(const void *)node)->id, key,
+                      sizeof(struct record_id));
 }
 
 void event_set_init(struct event_set *set)
@@ -61,7 +62,7 @@ static size_t position(const struct event_set *set, const struct reconcile_item 
 
 static int compare_signers(const void *element, const void *id)
 {
-    return memcmp(&((const struct event_set_signer *)element)->id, id, sizeof(struct node_id));
+    return id_compare(&((const struct event_set_signer *)element)->id, id, sizeof(struct node_id));
 }
 
 static bool find_signer_place(const struct event_set *set, const struct node_id *id, size_t *ret_at)

@@ -43,7 +43,7 @@ void members_deinit(struct members *members)
 static int compare(const void *element, const void *id)
 {
     struct members_node *const *node = element;
-    return memcmp(&(*node)->id, id, sizeof(struct node_id));
+    return id_compare(&(*node)->id, id, sizeof(struct node_id));
 }
 
 static bool find(const struct members *members, const struct node_id *id, size_t *ret_at)

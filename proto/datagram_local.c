@@ -78,7 +78,7 @@ void datagram_local_renew(struct datagram_local *local, const struct datagram_se
 static int compare_ids(const void *element, const void *id)
 {
     struct datagram_peer *const *peer = element;
-    return memcmp(&(*peer)->id, id, sizeof(struct node_id));
+    return id_compare(&(*peer)->id, id, sizeof(struct node_id));
 }
 
 static bool find_place(const struct datagram_local *local, const struct node_id *id, size_t *ret_at)

@@ -63,30 +63,3 @@ struct node_id node_id_of(const struct public_key *key)
     memcpy(id.b, hash.b, sizeof id.b);
     return id;
 }
-
-bool node_id_equal(const struct node_id *a, const struct node_id *b)
-{
-    return memcmp(a, b, sizeof *a) == 0;
-}
-
-bool node_id_is_zero(const struct node_id *id)
-{
-    static const struct node_id zero;
-    return node_id_equal(id, &zero);
-}
-
-bool hash_equal(const struct hash *a, const struct hash *b)
-{
-    return memcmp(a, b, sizeof *a) == 0;
-}
-
-bool hash_is_zero(const struct hash *hash)
-{
-    static const struct hash zero;
-    return hash_equal(hash, &zero);
-}
-
-bool run_id_equal(const struct run_id *a, const struct run_id *b)
-{
-    return memcmp(a, b, sizeof *a) == 0;
-}

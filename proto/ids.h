@@ -5,6 +5,8 @@
 #ifndef PROTO_IDS_H
 #define PROTO_IDS_H
 
+#include <string.h>
+
 #include "proto/bytes.h"
 
 enum {
@@ -73,10 +75,37 @@ uint64_t short_hash(const uint8_t key[16], struct bytes bytes);
 
 struct node_id node_id_of(const struct public_key *key);
 
-bool node_id_equal(const struct node_id *a, const struct node_id *b);
-bool node_id_is_zero(const struct node_id *id);
-bool hash_equal(const struct hash *a, const struct hash *b);
-bool hash_is_zero(const struct hash *hash);
-bool run_id_equal(const struct run_id *a, const struct run_id *b);
+// Inline: each is two or three instructions, and asked in every loop over members and records.
+static inline bool node_id_equal(const struct node_id *a, const struct node_id *b)
+{
+    return memcmp(a, b, sizeof *a) == 0;
+}
+
+static inline bool node_id_is_zero(const struct node_id *id)
+{
+    return node_id_equal(id, &(const struct node_id){{0}});
+}
+
+static inline bool hash_equal(const struct hash *a, const struct hash *b)
+{
+    return memcmp(a, b, sizeof *a) == 0;
+}
+
+static inline bool hash_is_zero(const struct hash *hash)
+{
+    return hash_equal(hash, &(const struct hash){{0}});
+}
+
+static inline bool run_id_equal(const struct run_id *a, const struct run_id *b)
+{
+    return memcmp(a, b, sizeof *a) == 0;
+}
+
+// As memcmp orders ids of any kind. They are hashes: nearly always the first byte decides.
+static inline int id_compare(const void *a, const void *b, size_t size)
+{
+    int order = *(const uint8_t *)a - *(const uint8_t *)b;
+    return order ? order : memcmp(a, b, size);
+}
 
 #endif

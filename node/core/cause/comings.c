@@ -27,7 +27,7 @@ void comings_deinit(struct comings *comings)
 
 static int compare(const void *element, const void *id)
 {
-    return memcmp(&((const struct comings_node *)element)->id, id, sizeof(struct node_id));
+    return id_compare(&((const struct comings_node *)element)->id, id, sizeof(struct node_id));
 }
 
 static struct comings_node *get(struct comings *comings, const struct node_id *id, enum comings_state first)

@@ -35,7 +35,7 @@ void runs_deinit(struct runs *runs)
 static int compare(const void *element, const void *id)
 {
     struct run *const *run = element;
-    return memcmp(&(*run)->id, id, sizeof(struct run_id));
+    return id_compare(&(*run)->id, id, sizeof(struct run_id));
 }
 
 static size_t position(const struct runs *runs, const struct run_id *id, bool *ret_found)
@@ -55,7 +55,7 @@ struct run *runs_find(const struct runs *runs, const struct run_id *id)
 static int compare_end(const void *element, const void *id)
 {
     struct run_end *const *end = element;
-    return memcmp(&(*end)->id, id, sizeof(struct run_id));
+    return id_compare(&(*end)->id, id, sizeof(struct run_id));
 }
 
 static bool find_end(const struct runs *runs, const struct run_id *id, size_t *ret_at)
