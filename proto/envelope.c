@@ -113,8 +113,8 @@ int envelope_verify_next(const struct envelope *envelope, const struct fleet_id 
     struct buffer message = {0};
     struct envelope_group group = {.key = *key, .signature = envelope->signature};
     envelope_signed_bytes(envelope, fleet, key, &message);
-    struct record_id id = envelope_hash(buffer_view(&message));
     bool is_grouped = envelope->proof.size > 0;
+    struct record_id id = is_grouped || ret_id ? envelope_hash(buffer_view(&message)) : (struct record_id){0};
     if (is_grouped) {
         group.root = root_of(&id.hash, envelope->proof);
         group_signed_bytes(&group.root, &message);
@@ -128,7 +128,8 @@ int envelope_verify_next(const struct envelope *envelope, const struct fleet_id 
         return ENVELOPE_FORGED;
     if (is_grouped)
         *last = group;
-    *ret_id = id;
+    if (ret_id)
+        *ret_id = id;
     return 0;
 }
 

@@ -81,7 +81,7 @@ enum {
 int envelope_parse(struct bytes input, struct envelope *ret_envelope) WARN_UNUSED;
 
 // Checks that `key` signed it for `fleet`. 0, ENVELOPE_WRONG_SIGNER or ENVELOPE_FORGED.
-// On 0, *ret_id is the record id.
+// On 0, *ret_id is the record id; NULL: nobody asks.
 int envelope_verify(const struct envelope *envelope, const struct fleet_id *fleet,
                     const struct public_key *key, struct record_id *ret_id) WARN_UNUSED;
 // The same of one record after the other: a signature that held for the last of its group holds for it.

@@ -66,7 +66,6 @@ static bool is_former(const struct gossip_record *record, const struct members_n
 bool fleet_take_record(struct fleet *fleet, struct bytes bytes, struct gossip_record *record)
 {
     struct envelope envelope;
-    struct record_id id;
     if (envelope_parse(bytes, &envelope)) {
         fleet->self->rejected++;
         return true;
@@ -82,7 +81,8 @@ bool fleet_take_record(struct fleet *fleet, struct bytes bytes, struct gossip_re
         return true;
     bool is_known = is_verified(record, member, &envelope);
     fleet->self->effort.signatures += !is_known;
-    if (node->is_revoked || (!is_known && envelope_verify(&envelope, &fleet->self->fleet, &node->key, &id))) {
+    if (node->is_revoked ||
+        (!is_known && envelope_verify(&envelope, &fleet->self->fleet, &node->key, NULL))) {
         fleet->self->rejected++;
         return true;
     }

@@ -51,11 +51,10 @@ static int feed_authority(struct evidence *evidence, const struct envelope *enve
 static bool is_about_us(const struct evidence *evidence, const struct envelope *envelope)
 {
     const struct public_key *key = authority_log_find_key(&evidence->authority, &envelope->signer);
-    struct record_id id;
     struct node_record record;
     struct arena arena = {0};
     if (envelope->kind != ENVELOPE_NODE || !key ||
-        envelope_verify(envelope, &evidence->pin.fleet, key, &id) != 0)
+        envelope_verify(envelope, &evidence->pin.fleet, key, NULL) != 0)
         return false;
     arena_allow(&arena, envelope->body.size);
     bool ours = node_record_decode(envelope->body, &arena, &record) == 0 &&
@@ -65,13 +64,16 @@ static bool is_about_us(const struct evidence *evidence, const struct envelope *
 }
 
 // What proves other nodes is shown again with each event of theirs, so it may be forgotten at any time.
-static void feed_other(struct evidence *evidence, const struct envelope *envelope)
+static void feed_other(struct evidence *evidence, const struct envelope *envelope, bool is_verified)
 {
     if (evidence->others.records.count >= OTHER_RECORD_COUNT_MAX) {
         directory_deinit(&evidence->others);
         directory_init(&evidence->others);
     }
-    (void)!directory_add(&evidence->others, &evidence->authority, envelope->whole);
+    if (is_verified)
+        (void)!directory_restore(&evidence->others, &evidence->authority, envelope->whole);
+    else
+        (void)!directory_add(&evidence->others, &evidence->authority, envelope->whole);
     struct record_id dropped;
     while (directory_take_dropped(&evidence->others, &dropped)) {
         // nothing of it is on disk
@@ -81,9 +83,12 @@ static void feed_other(struct evidence *evidence, const struct envelope *envelop
 static int feed_node(struct evidence *evidence, const struct envelope *envelope,
                      struct evidence_answer *answer)
 {
-    feed_other(evidence, envelope);
-    if (evidence_self(evidence) && !is_about_us(evidence, envelope))
-        return 0; // it says nothing about us
+    const struct directory_record *kept =
+        directory_find_record(&evidence->directory, &(struct record_id){answer->record});
+    bool is_kept = kept && bytes_equal(directory_record_bytes(kept), envelope->whole);
+    feed_other(evidence, envelope, is_kept);
+    if (is_kept || (evidence_self(evidence) && !is_about_us(evidence, envelope)))
+        return 0; // it says nothing new about us
     int outcome = directory_add(&evidence->directory, &evidence->authority, envelope->whole);
     if (outcome == DIRECTORY_KNOWN || outcome == DIRECTORY_OUTDATED)
         return 0;
@@ -102,8 +107,7 @@ static bool verify(const struct evidence *evidence, const struct envelope *envel
                    struct evidence_answer *answer)
 {
     const struct public_key *key = authority_log_find_key(&evidence->authority, &envelope->signer);
-    struct record_id id;
-    int outcome = key ? envelope_verify(envelope, &evidence->pin.fleet, key, &id) : 0;
+    int outcome = key ? envelope_verify(envelope, &evidence->pin.fleet, key, NULL) : 0;
     if (!key)
         refuse(answer, permission_text(PERMISSION_UNKNOWN));
     else if (outcome != 0)
@@ -294,12 +298,11 @@ static int feed_event(struct evidence *evidence, const struct envelope *envelope
     bool is_of_operator = authority_log_find_operator(&evidence->authority, &envelope->signer) != NULL;
     const struct directory_node *node = is_of_operator ? NULL : evidence_node(evidence, &envelope->signer);
     const struct public_key *key = find_key(evidence, &envelope->signer);
-    struct record_id id;
     if (!key || (!is_of_operator && !node)) {
         refuse(answer, permission_text(PERMISSION_UNKNOWN));
         return 0;
     }
-    int outcome = envelope_verify(envelope, &evidence->pin.fleet, key, &id);
+    int outcome = envelope_verify(envelope, &evidence->pin.fleet, key, NULL);
     if (outcome != 0) {
         refuse(answer, envelope_outcome_text(outcome));
         return 0;
