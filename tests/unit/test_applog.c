@@ -5,11 +5,13 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -188,10 +190,10 @@ static void another_kind_of_file_is_refused_and_left_alone(void **state)
     close(fd);
 }
 
-static int write_kept(void *context, struct applog *fresh)
+static void write_kept(void *context, struct applog *fresh)
 {
-    int r = applog_append(fresh, bytes_of_text("kept"));
-    return r ? r : *(int *)context;
+    (void)context;
+    applog_append_late(fresh, bytes_of_text("kept"));
 }
 
 static void replacing_keeps_what_was_written_and_appends_go_on(void **state)
@@ -200,9 +202,8 @@ static void replacing_keeps_what_was_written_and_appends_go_on(void **state)
     struct buffer seen = {0};
     size_t ends[4];
     struct buffer file = write_three(*state, ends);
-    int outcome = 0;
     open_log(*state, &log, &seen);
-    assert_int_equal(applog_replace(&log, write_kept, &outcome), 0);
+    assert_int_equal(applog_replace(&log, write_kept, NULL), 0);
     append(&log, "more");
     applog_close(&log);
     buffer_clear(&seen);
@@ -219,10 +220,16 @@ static void a_failed_replacement_changes_nothing(void **state)
     struct buffer seen = {0};
     size_t ends[4];
     struct buffer file = write_three(*state, ends);
-    int outcome = -ENOSPC;
+    struct rlimit limit;
     struct stat status;
     open_log(*state, &log, &seen);
-    assert_int_equal(applog_replace(&log, write_kept, &outcome), -ENOSPC);
+    assert_int_equal(getrlimit(RLIMIT_FSIZE, &limit), 0);
+    signal(SIGXFSZ, SIG_IGN);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &(struct rlimit){20, limit.rlim_max}),
+                     0); // within the first entry
+    int outcome = applog_replace(&log, write_kept, NULL);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &limit), 0);
+    assert_int_equal(outcome, -EFBIG);
     append(&log, "more");
     applog_close(&log);
     buffer_clear(&seen);
@@ -234,7 +241,7 @@ static void a_failed_replacement_changes_nothing(void **state)
     buffer_deinit(&file);
 }
 
-static void appends_within_the_reserved_room_do_not_grow_the_file(void **state)
+static void appends_within_the_reserved_room_take_no_more_of_the_disk(void **state)
 {
     struct applog log;
     struct buffer seen = {0};
@@ -242,11 +249,11 @@ static void appends_within_the_reserved_room_do_not_grow_the_file(void **state)
     open_log(*state, &log, &seen);
     append(&log, "x");
     assert_int_equal(fstat(log.fd, &before), 0);
-    assert_true(before.st_size > 4096);
-    for (int i = 0; i < 100; i++)
+    assert_true(before.st_blocks * 512 > 32768);
+    for (int i = 0; i < 1000; i++)
         append(&log, "another one");
     assert_int_equal(fstat(log.fd, &after), 0);
-    assert_int_equal(before.st_size, after.st_size);
+    assert_int_equal(before.st_blocks, after.st_blocks);
     applog_close(&log);
     buffer_deinit(&seen);
 }
@@ -306,7 +313,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(replacing_keeps_what_was_written_and_appends_go_on, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_failed_replacement_changes_nothing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(appends_within_the_reserved_room_do_not_grow_the_file, set_up,
+        cmocka_unit_test_setup_teardown(appends_within_the_reserved_room_take_no_more_of_the_disk, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_full_disk_is_given_the_ballast, set_up, tear_down),
     };

@@ -298,7 +298,9 @@ int agent_dir_create(struct agent_dir *dir, const char *path)
 static int open_net(struct agent_dir *dir)
 {
     struct stat status;
-    choose_network_user(dir);
+    // Asking for a user may load libraries of the name service, which then stay for good.
+    if (fstatat(dir->directory, "net", &status, AT_SYMLINK_NOFOLLOW) != 0 || status.st_uid != geteuid())
+        choose_network_user(dir);
     int r = open_checked(dir, "net", MODE_PRIVATE, dir->network_user, &dir->net);
     if (r == 0 && fstat(dir->net, &status) != 0)
         r = refuse_errno(dir, "net");

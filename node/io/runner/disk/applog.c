@@ -57,19 +57,20 @@ static int write_at(int fd, const void *data, size_t size, uint64_t offset)
 
 static int read_whole(int fd, struct buffer *out)
 {
-    uint8_t chunk[16 * 1024];
-    for (;;) {
-        ssize_t got = pread(fd, chunk, sizeof chunk, (off_t)out->size);
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got < 0)
-            return -errno;
-        if (got == 0)
-            return 0;
-        if (out->size + (size_t)got > APPLOG_FILE_SIZE_MAX)
-            return -EFBIG;
-        buffer_add(out, chunk, (size_t)got);
+    struct stat status;
+    if (fstat(fd, &status) != 0)
+        return -errno;
+    if (status.st_size > APPLOG_FILE_SIZE_MAX)
+        return -EFBIG;
+    size_t size = (size_t)status.st_size;
+    GROW(out->data, size, out->capacity);
+    while (out->size < size) {
+        ssize_t got = pread(fd, out->data + out->size, size - out->size, (off_t)out->size);
+        if (got == 0 || (got < 0 && errno != EINTR))
+            return got ? -errno : 0;
+        out->size += got > 0 ? (size_t)got : 0;
     }
+    return 0;
 }
 
 // The entry at `offset`, when there is a whole one whose check holds.
@@ -194,7 +195,7 @@ static void reserve(struct applog *log, uint64_t wanted)
     if (wanted <= log->reserved_bytes)
         return;
     uint64_t size = (wanted / RESERVE_SIZE + 1) * RESERVE_SIZE;
-    if (fallocate(log->fd, 0, 0, (off_t)size) == 0)
+    if (fallocate(log->fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)size) == 0)
         log->reserved_bytes = size;
 }
 
@@ -300,7 +301,9 @@ int applog_replace(struct applog *log, applog_write *write, void *context)
         return r;
     r = start_file(&fresh);
     if (r == 0)
-        r = write(context, &fresh);
+        write(context, &fresh);
+    if (r == 0)
+        r = write_out(&fresh);
     if (r == 0)
         r = swap_files(log, &fresh);
     if (r != 0 && fresh.fd >= 0)

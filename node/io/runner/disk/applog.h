@@ -1,8 +1,8 @@
 // applog.h - an append-only file of checked entries: what the runner must still know after a power cut.
 //
-// File: 16 bytes "katydid-log-1\n\0\0", then entries {length u32, check 8, payload}, then zeroes that
-// were reserved ahead so that a full disk does not stop the next append. The check is the start of a
-// BLAKE2b over length and payload. An append is one write; applog_sync makes it durable.
+// File: 16 bytes "katydid-log-1\n\0\0", then entries {length u32, check 8, payload}; zeroes may follow.
+// Room is reserved behind its end, so that a full disk does not stop the next append. The check is the start
+// of a BLAKE2b over length and payload. An append is one write; applog_sync makes it durable.
 //
 // Opening reads every entry. What a power cut tore off the end is cut away. Damage in the middle
 // (flash that forgets) costs the damaged entries, not those after them: the reader searches for the
@@ -28,7 +28,7 @@ struct applog {
     char name[APPLOG_NAME_ROOM];
     int fd;
     uint64_t size_bytes;     // end of the last entry
-    uint64_t reserved_bytes; // size of the file
+    uint64_t reserved_bytes; // of the disk, from the start of the file
     uint64_t torn_bytes;     // cut off the end when it was opened
     uint64_t damaged_bytes;  // skipped in the middle when it was opened
     struct buffer unwritten; // owned; entries that go out with the next
@@ -52,9 +52,9 @@ void applog_append_late(struct applog *log, struct bytes payload);
 // Returns when every entry is on the disk; costs nothing when all are.
 int applog_sync(struct applog *log) WARN_UNUSED;
 
-// Replaces the whole file by what `write` appends to `fresh`: a new file, synced, renamed over the
+// Replaces the whole file by what `write` appends to `fresh`, late: a new file, synced, renamed over the
 // old one, the directory synced. When it fails the old file stays and stays open.
-typedef int applog_write(void *context, struct applog *fresh);
+typedef void applog_write(void *context, struct applog *fresh);
 int applog_replace(struct applog *log, applog_write *write, void *context) WARN_UNUSED;
 
 #endif

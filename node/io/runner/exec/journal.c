@@ -41,7 +41,7 @@ static struct seen_key read_key(struct reader *reader)
 static int compare(const void *element, const void *run)
 {
     struct journal_open_run *const *open = element;
-    return memcmp(&(*open)->run, run, sizeof(struct run_id));
+    return id_compare(&(*open)->run, run, sizeof(struct run_id));
 }
 
 static struct journal_open_run *find_open(const struct journal *journal, const struct run_id *run)
@@ -152,18 +152,17 @@ static void load_mark(void *context, struct bytes payload)
         load_rest(journal, mark, &reader);
 }
 
-static int write_seen(struct applog *fresh, const struct seen *seen)
+static void write_seen(struct applog *fresh, const struct seen *seen)
 {
     struct buffer out = {0};
-    int r = 0;
-    for (size_t i = 0; r == 0 && i < seen->watermark_count; i++) {
+    for (size_t i = 0; i < seen->watermark_count; i++) {
         buffer_clear(&out);
         buffer_add_u8(&out, MARK_WATERMARK);
         buffer_add_u64(&out, seen->watermarks[i].series);
         buffer_add_u64(&out, (uint64_t)seen->watermarks[i].due_ms);
-        r = applog_append(fresh, buffer_view(&out));
+        applog_append_late(fresh, buffer_view(&out));
     }
-    for (size_t i = 0; r == 0 && i < seen->slot_count; i++) {
+    for (size_t i = 0; i < seen->slot_count; i++) {
         const struct seen_entry *entry = &seen->slots[i];
         if (entry->attempt == 0)
             continue;
@@ -172,19 +171,17 @@ static int write_seen(struct applog *fresh, const struct seen *seen)
         add_key(&out, &entry->key);
         buffer_add_u16(&out, entry->attempt);
         buffer_add_u64(&out, (uint64_t)entry->at_ms);
-        r = applog_append(fresh, buffer_view(&out));
+        applog_append_late(fresh, buffer_view(&out));
     }
     buffer_deinit(&out);
-    return r;
 }
 
-static int write_fresh(void *context, struct applog *fresh)
+static void write_fresh(void *context, struct applog *fresh)
 {
     const struct journal *journal = context;
-    int r = write_seen(fresh, &journal->seen);
-    for (size_t i = 0; r == 0 && i < journal->open_count; i++)
-        r = applog_append(fresh, buffer_view(&journal->open[i]->mark));
-    return r;
+    write_seen(fresh, &journal->seen);
+    for (size_t i = 0; i < journal->open_count; i++)
+        applog_append_late(fresh, buffer_view(&journal->open[i]->mark));
 }
 
 static int compact(struct journal *journal, int64_t wall_ms)

@@ -1,9 +1,12 @@
 #include "node/io/runner/trust/events.h"
 
+#include <stdlib.h>
+
 void events_deinit(struct events *events)
 {
     for (size_t i = 0; i < events->count; i++)
         buffer_deinit(&events->items[i].data);
+    free(events->items);
     *events = (struct events){0};
 }
 
@@ -25,7 +28,7 @@ void events_add(struct events *events, const struct events_item *item)
         events->oldest = (at + 1) % EVENTS_COUNT_MAX;
         buffer_deinit(&events->items[at].data);
     } else {
-        events->count++;
+        (void)APPEND(events->items, events->count, events->capacity);
     }
     struct events_item *kept = &events->items[at];
     *kept = *item;

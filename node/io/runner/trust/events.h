@@ -18,8 +18,8 @@ struct events_item {
 };
 
 struct events {
-    struct events_item items[EVENTS_COUNT_MAX];
-    size_t count;
+    struct events_item *items; // owned
+    size_t count, capacity;
     size_t oldest; // goes next when there is no room
 };
 

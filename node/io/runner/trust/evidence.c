@@ -22,9 +22,9 @@ static int write_file(int directory, const char *name, const struct bytes *entri
 int evidence_create(int runner_directory, const struct evidence_first *first)
 {
     struct bytes *chain = base_alloc(first->authority_count + 1, sizeof *chain);
-    static const char *const left_over[] = {"authority", "node", "floors", "journal"};
-    for (size_t i = 0; i < COUNT_OF(left_over); i++) // of an attempt that did not come to its pin
-        unlinkat(runner_directory, left_over[i], 0);
+    static const char *const names[] = {"authority", "node", "floors", "journal"};
+    for (size_t i = 0; i < COUNT_OF(names); i++) // left by an attempt that did not come to its pin
+        unlinkat(runner_directory, names[i], 0);
     chain[0] = first->genesis;
     for (size_t i = 0; i < first->authority_count; i++)
         chain[i + 1] = first->authority[i];
@@ -32,6 +32,8 @@ int evidence_create(int runner_directory, const struct evidence_first *first)
     free(chain);
     if (r == 0)
         r = write_file(runner_directory, "node", first->node, first->node_count);
+    for (size_t i = 2; r == 0 && i < COUNT_OF(names); i++) // empty: the first start may find no room
+        r = write_file(runner_directory, names[i], NULL, 0);
     if (r == 0)
         r = pin_save(runner_directory, &first->pin); // last: whoever finds a pin finds all
     return r;

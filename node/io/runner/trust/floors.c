@@ -296,14 +296,18 @@ static int append(struct applog *log, const struct floor *floor)
     return r;
 }
 
-static int write_fresh(void *context, struct applog *fresh)
+static void write_fresh(void *context, struct applog *fresh)
 {
     const struct floors *floors = context;
-    int r = 0;
-    for (size_t i = 0; r == 0 && i < floors->slot_count; i++)
-        if (floors->slots[i])
-            r = append(fresh, floors->slots[i]);
-    return r;
+    struct buffer out = {0};
+    for (size_t i = 0; i < floors->slot_count; i++) {
+        if (!floors->slots[i])
+            continue;
+        buffer_clear(&out);
+        encode(floors->slots[i], &out);
+        applog_append_late(fresh, buffer_view(&out));
+    }
+    buffer_deinit(&out);
 }
 
 int floors_open(struct floors *floors, int directory)
