@@ -34,6 +34,7 @@ enum {
     UNSETTLED_BYTES_MAX = 8 * 1024 * 1024, // handed to the store: above it no output is read
     UNSETTLED_BYTES_LOW = 4 * 1024 * 1024,
     GAP_TOLD_MS = 200,     // told even when nothing else happens
+    WORK_NOTED_MS = 5,     // no more often: to ask what was computed is a system call, unlike the time
     FAREWELL_BEAT_MS = 20, // for last replies to go out
     FAREWELL_BEAT_COUNT = 50,
     CLOCK_BEATS = 16, // so often the kernel is asked how right its clock is
@@ -60,7 +61,7 @@ struct daemon {
     uv_prepare_t before_sleep;
     uv_signal_t terminate;
     struct gap gap;
-    uint64_t computed_ns; // by this thread, when the last event was dealt with
+    uint64_t computed_ns, computed_at_ms; // by this thread, and when it was last asked
     struct interfaces interfaces;
     struct listen_wish wish;
     struct listen_result listen;
@@ -84,6 +85,17 @@ static void stop(struct daemon *daemon, int exit_status)
     uv_timer_start(&daemon->farewell, say_farewell, 0, FAREWELL_BEAT_MS);
 }
 
+static void note_work(struct daemon *daemon)
+{
+    uint64_t now_ms = clock_now_ms();
+    if (now_ms < daemon->computed_at_ms + WORK_NOTED_MS)
+        return;
+    uint64_t computed_ns = clock_computed_ns();
+    gap_work(&daemon->gap, computed_ns - daemon->computed_ns);
+    daemon->computed_ns = computed_ns;
+    daemon->computed_at_ms = now_ms;
+}
+
 static void take(struct feed *feed, struct event *event)
 {
     struct daemon *daemon = CONTAINER_OF(feed, struct daemon, feed);
@@ -97,9 +109,7 @@ static void take(struct feed *feed, struct event *event)
     core_step(daemon->core, event);
     while (core_next_effect(daemon->core, &effect))
         perform(&daemon->rooms, &effect);
-    uint64_t computed_ns = clock_computed_ns();
-    gap_work(&daemon->gap, computed_ns - daemon->computed_ns);
-    daemon->computed_ns = computed_ns;
+    note_work(daemon);
 }
 
 static void left(struct perform_rooms *rooms)

@@ -163,7 +163,7 @@ static void open_pipe(struct output_run *run, size_t index, int descriptor, uint
 void output_open(struct output *output, uv_loop_t *loop, struct feed *feed)
 {
     *output = (struct output){.feed = feed, .set = epoll_create1(EPOLL_CLOEXEC)};
-    output->memory = base_alloc(OUTPUT_READ_SIZE, 1);
+    output->memory = base_resize(NULL, OUTPUT_READ_SIZE, 1); // not cleared: its pages cost nothing until used
     output->poll.data = output;
     if (output->set < 0 || pipe2(output->copies, O_CLOEXEC | O_NONBLOCK) ||
         uv_poll_init(loop, &output->poll, output->set) || uv_poll_start(&output->poll, UV_READABLE, readable))

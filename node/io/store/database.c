@@ -93,6 +93,8 @@ int database_open(struct database *database, const char *path, const struct stor
         .checkpoint_pages =
             options->checkpoint_pages ? (int)options->checkpoint_pages : DATABASE_CHECKPOINT_PAGES,
     };
+    // To count its memory SQLite takes a lock for each block. Refused, and needless, after the first time.
+    (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
     int result = sqlite3_open_v2(path, &database->connection, flags, options->vfs);
     int outcome = database_outcome(database, result);
