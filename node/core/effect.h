@@ -40,7 +40,7 @@ enum effect_write_kind {
 enum effect_write_class { EFFECT_WRITE_MAY, EFFECT_WRITE_MUST };
 
 struct effect_write {
-    uint64_t ticket; // rising
+    uint64_t ticket; // rising; one that can wait has that of the write before it, so nobody waits for it
     enum effect_write_kind kind;
     enum effect_write_class class;
     struct hash record;
@@ -49,6 +49,7 @@ struct effect_write {
     struct bytes envelope;
     bool is_foreign; // LEDGER: another node says it, and may say too much
     bool is_sequel;  // of the write before it: the disk keeps both or neither
+    bool can_wait;   // peers have it too: it may be gathered with others for seconds
     struct event_story story;
     const char *key; // META
     struct bytes value;

@@ -1,6 +1,7 @@
 // test_door_alone.c - the door by itself: what each step of a guest is answered, and what it changes here.
 //
 // Whole conversations with a whole node are in test_door.c.
+#include "gossip/gossip.h"
 #include "node/cli/agent/joiner.h"
 #include "node/core/intake/door.h"
 #include "tests/unit/support_nodes.h"
@@ -107,6 +108,22 @@ static void is_refused(const char *name, const char *why)
     assert_int_equal(room->net.door.count, 0);
 }
 
+static void a_guest_does_not_wait_for_what_a_starting_node_gathers(void **state)
+{
+    (void)state;
+    gossip_set_admitted(room->fleet.gossip, 100);
+    assert_true(fleet_is_starting(&room->fleet));
+    assert_true(call("guest"));
+    const struct effect *admission = support_room_next(room, EFFECT_STORE);
+    assert_int_equal(admission->is.write.record_kind, ENVELOPE_ADMISSION);
+    assert_false(admission->is.write.can_wait);
+    const uint64_t ticket = room->self.outbox.ticket;
+    fleet_write_member(&room->fleet, &room->self.id, EFFECT_WRITE_MUST,
+                       bytes_of(&(uint8_t){ENVELOPE_ALIVE}, 1));
+    assert_true(support_room_next(room, EFFECT_STORE)->is.write.can_wait);
+    assert_int_equal(room->self.outbox.ticket, ticket);
+}
+
 static void a_guest_is_let_in_once_that_is_durable(void **state)
 {
     (void)state;
@@ -182,6 +199,7 @@ static void who_leaves_lets_nobody_in(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_guest_does_not_wait_for_what_a_starting_node_gathers),
         TEST(a_guest_is_let_in_once_that_is_durable),
         TEST(a_guest_asks_once_and_then_shows_its_own_keys),
         TEST(a_call_with_another_token_is_not_answered),

@@ -1,4 +1,5 @@
 #include <fcntl.h>
+#include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,6 +10,7 @@
 #include <cmocka.h>
 #include <sqlite3.h>
 
+#include "node/io/clock.h"
 #include "tests/unit/support_store.h"
 
 static struct support_store *const fixture = &support_store_fixture;
@@ -130,6 +132,43 @@ static void a_store_below_no_directory_is_an_error(void **state)
     assert_int_equal(store_open("/nonexistent/katydid.db", &fixture->options, &store), STORE_FAILED);
 }
 
+static void put_what_can_wait(const char *key)
+{
+    struct effect_write write = {
+        .kind = EFFECT_WRITE_META, .key = key, .value = bytes_of_text("here"), .can_wait = true};
+    support_store_write(fixture, &write);
+    store_flush(fixture->store);
+}
+
+static void what_can_wait_is_written_with_what_cannot_or_at_the_end(void **state)
+{
+    (void)state;
+    struct support_rows rows;
+    struct event event;
+    uint64_t begun_ms = clock_now_ms();
+    put_what_can_wait("member/a");
+    poll(NULL, 0, 100); // time enough to write it, if that were done
+    put_record(1);
+    bool is_in_time = clock_now_ms() < begun_ms + STORE_GATHER_MS;
+    while (!fixture->settled)
+        support_store_wait(fixture, &event);
+    assert_true(fixture->settled == 2 || !is_in_time);
+    put_what_can_wait("member/b");
+    support_store_reload(fixture, &rows);
+    assert_int_equal(support_rows_count(&rows, EVENT_ROW_META), 2);
+    support_rows_deinit(&rows);
+}
+
+static void what_can_wait_does_not_wait_for_ever(void **state)
+{
+    (void)state;
+    struct event event;
+    put_what_can_wait("member/a");
+    poll(NULL, 0, STORE_GATHER_MS + 1);
+    while (!fixture->settled)
+        support_store_wait(fixture, &event);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
@@ -141,6 +180,8 @@ int main(void)
         TEST(a_store_below_no_directory_is_an_error),
         TEST(the_generation_rises_with_every_start),
         TEST(the_generation_survives_the_loss_of_either_place),
+        TEST(what_can_wait_is_written_with_what_cannot_or_at_the_end),
+        TEST(what_can_wait_does_not_wait_for_ever),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -90,7 +90,7 @@ static bool admit(struct intake *intake, const struct directory_record *invite,
     struct buffer body = {0}, envelope = {0};
     admission_encode(&admission, &body);
     envelope_sign(&intake->self->signer, ENVELOPE_ADMISSION, buffer_view(&body), &envelope);
-    int outcome = intake_record(intake, buffer_view(&envelope), INTAKE_PEER, ret_note);
+    int outcome = intake_record(intake, buffer_view(&envelope), INTAKE_GUEST, ret_note);
     if (outcome == 0)
         fleet_spread(intake->fleet, &ret_note->id, buffer_view(&envelope), NULL);
     buffer_deinit(&body);
@@ -137,7 +137,7 @@ static void take_place(struct intake *intake, const struct invite *invite, struc
     struct intake_note note;
     if (!strchr(invite->name_pattern, '*'))
         snprintf(request->name, sizeof request->name, "%s", invite->name_pattern);
-    if (invite->expels.size && intake_record(intake, invite->expels, INTAKE_PEER, &note) == 0)
+    if (invite->expels.size && intake_record(intake, invite->expels, INTAKE_GUEST, &note) == 0)
         fleet_spread(intake->fleet, &note.id, invite->expels, NULL);
 }
 
@@ -201,7 +201,7 @@ static bool take_keys(struct intake *intake, const struct link *link, struct byt
     if (!guest || !guest->is_told || envelope_parse(body, &envelope) || envelope.kind != ENVELOPE_KEYS ||
         !node_id_equal(&envelope.signer, &guest->node))
         intake->self->rejected++;
-    else if (intake_record(intake, body, INTAKE_PEER, &note) == 0)
+    else if (intake_record(intake, body, INTAKE_GUEST, &note) == 0)
         fleet_spread(intake->fleet, &note.id, body, NULL);
     intake_retry(intake);
     return false;

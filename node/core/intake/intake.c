@@ -58,11 +58,14 @@ static bool may_be_asked_for(const struct intake *intake, const struct envelope 
 static uint64_t write(struct intake *intake, const struct envelope *envelope, enum intake_origin origin,
                       const struct record_id *id)
 {
-    bool may_wait =
+    bool may_lack =
         origin != INTAKE_PERSON && (envelope->kind == ENVELOPE_DEFINITION ||
                                     envelope->kind == ENVELOPE_ORDER || envelope->kind == ENVELOPE_EVENT);
+    bool is_of_newcomer =
+        origin == INTAKE_PEER && (envelope->kind == ENVELOPE_ADMISSION || envelope->kind == ENVELOPE_KEYS);
     const struct effect_write write = {.kind = EFFECT_WRITE_RECORD,
-                                       .class = may_wait ? EFFECT_WRITE_MAY : EFFECT_WRITE_MUST,
+                                       .class = may_lack ? EFFECT_WRITE_MAY : EFFECT_WRITE_MUST,
+                                       .can_wait = is_of_newcomer && fleet_is_starting(intake->fleet),
                                        .record = id->hash,
                                        .record_kind = envelope->kind,
                                        .signer = envelope->signer,

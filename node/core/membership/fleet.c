@@ -79,8 +79,12 @@ void fleet_write_member(struct fleet *fleet, const struct node_id *id, enum effe
 {
     char key[8 + 2 * NODE_ID_SIZE] = "member/";
     hex_encode(id->b, sizeof id->b, key + 7);
-    const struct effect_write write = {
-        .kind = EFFECT_WRITE_META, .class = class, .key = key, .value = record};
+    const struct effect_write write = {.kind = EFFECT_WRITE_META,
+                                       .class = class,
+                                       .key = key,
+                                       .value = record,
+                                       .can_wait = record.size && record.data[0] == ENVELOPE_ALIVE &&
+                                                   fleet_is_starting(fleet)};
     outbox_write(&fleet->self->outbox, &write);
 }
 

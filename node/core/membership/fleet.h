@@ -65,6 +65,8 @@ bool fleet_is_alone(const struct fleet *fleet);    // no other node is counted
 bool fleet_is_isolated(const struct fleet *fleet); // nobody answers this node any more
 // Since the start, or the last gap, every member was heard or asked in vain.
 bool fleet_is_settled(const struct fleet *fleet);
+// This node of a large fleet has just started: it learns of all others at once, as they may of it.
+bool fleet_is_starting(const struct fleet *fleet);
 // How long a node that came back keeps and does not own: twice the suspicion minimum.
 uint64_t fleet_returning_ms(const struct fleet *fleet);
 

@@ -3,6 +3,7 @@
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "gossip/gossip.h"
+#include "gossip/introducer.h"
 #include "gossip/members.h"
 #include "gossip/suspicion.h"
 #include "node/core/event.h"
@@ -120,6 +121,11 @@ bool fleet_is_isolated(const struct fleet *fleet)
 bool fleet_is_settled(const struct fleet *fleet)
 {
     return gossip_is_settled(fleet->gossip);
+}
+
+bool fleet_is_starting(const struct fleet *fleet)
+{
+    return fleet->gossip && introducer_is_rush(fleet->gossip);
 }
 
 // Unheard, and asked a moment ago.

@@ -11,6 +11,7 @@ enum intake_origin {
     INTAKE_DISK,   // verified before it was stored
     INTAKE_PERSON, // through the control socket: may be refused where a peer's must be merged
     INTAKE_PEER,
+    INTAKE_GUEST, // of who joins here: as a peer's, but it waits until that is durable
 };
 
 enum intake_outcome { // 0: taken and new

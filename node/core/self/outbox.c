@@ -85,7 +85,8 @@ uint64_t outbox_write(struct outbox *outbox, const struct effect_write *write)
     struct outbox_entry *entry = append(outbox, EFFECT_STORE);
     struct effect_write *kept = &entry->effect.is.write;
     *kept = *write;
-    kept->ticket = ++outbox->ticket;
+    outbox->ticket += !write->can_wait;
+    kept->ticket = outbox->ticket;
     kept->envelope = keep_bytes(entry, write->envelope);
     kept->value = keep_bytes(entry, write->value);
     kept->key = keep_text(entry, write->key);

@@ -8,8 +8,10 @@ struct request {
     struct request *next;
     bool is_query;
     bool is_refused; // a write without content any more, only its ticket has to be told
-    struct effect_write write;
-    struct effect_query query;
+    union {
+        struct effect_write write;
+        struct effect_query query;
+    };
     size_t size_bytes;    // of a write: what it holds
     struct buffer memory; // what write and query point into
 };

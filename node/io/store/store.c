@@ -27,6 +27,7 @@ struct store {
     bool has_thread;
     struct delivery_queue answers;
     struct request_list new_writes, new_queries; // the caller's, until store_flush; owned
+    uint64_t flush_ms;                           // when those go to the thread at the latest
 
     uv_mutex_t lock; // for the next four
     uv_cond_t handed_over;
@@ -295,7 +296,7 @@ void store_start(struct store *store)
 
 void store_flush(struct store *store)
 {
-    if (!store->new_writes.first && !store->new_queries.first)
+    if (!store->new_queries.first && (!store->new_writes.first || clock_now_ms() < store->flush_ms))
         return;
     uv_mutex_lock(&store->lock);
     request_move(&store->new_writes, &store->writes);
@@ -306,6 +307,10 @@ void store_flush(struct store *store)
 
 void store_write(struct store *store, const struct effect_write *write)
 {
+    if (!write->can_wait)
+        store->flush_ms = 0;
+    else if (!store->new_writes.first)
+        store->flush_ms = clock_now_ms() + STORE_GATHER_MS;
     struct request *request = request_new_write(write);
     atomic_fetch_add(&store->commit.unsettled_bytes, request->size_bytes);
     request_add(&store->new_writes, request);
@@ -340,6 +345,7 @@ void store_close(struct store *store)
 {
     if (!store)
         return;
+    store->flush_ms = 0;
     store_flush(store);
     delivery_close(&store->answers);
     uv_mutex_lock(&store->lock);

@@ -23,6 +23,8 @@ struct store;
 
 #define STORE_FILE "katydid.db" // in DIR/net
 
+enum { STORE_GATHER_MS = 3000 };
+
 struct store_options {
     const char *vfs;           // of SQLite; NULL: the platform's. Tests record through their own
     uint64_t size_max_bytes;   // of the database; 0: retain_size_default()
@@ -60,6 +62,7 @@ void store_start(struct store *store);
 void store_write(struct store *store, const struct effect_write *write);
 void store_query(struct store *store, const struct effect_query *query);
 // The thread gets what was written and asked since the last call: woken for each, it would sync for each.
+// Writes that can wait stay here for STORE_GATHER_MS, or until something follows them that cannot.
 void store_flush(struct store *store);
 // Bytes handed over and not settled yet: whoever feeds the store stops while this is large.
 uint64_t store_unsettled_bytes(const struct store *store);
