@@ -9,6 +9,7 @@ import fleet
 import processes
 
 PROGRAM = shutil.which("serf")  # None: it is not installed
+SECONDS_MAX = 15  # what it has not done by then takes it minutes; they count as so long
 GOSSIP_PORT, RPC_PORT = 7946, 7373
 
 
@@ -46,8 +47,8 @@ def seconds_to_meet(addresses):
     os.close(opener)
     begun = time.monotonic()
     try:
-        for address in addresses:
-            fleet.wait_until(lambda address=address: count_alive(address) == len(addresses), 300, "serf sees all")
+        fleet.wait_each(addresses, lambda address: count_alive(address) == len(addresses) or
+                        time.monotonic() > begun + SECONDS_MAX, 300, "serf sees all")
         return time.monotonic() - begun
     finally:
         for agent in agents:

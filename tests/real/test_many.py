@@ -3,6 +3,8 @@
 # How long it takes depends on the machine and on what else runs there, so times are reported and not judged. The
 # simulator counts the work (tests/sim/story_many.c).
 import os
+import signal
+import statistics
 import time
 
 import control
@@ -16,6 +18,7 @@ class Many(story.Story):
     def form(self, count):
         """So many machines that came with one token, all of them off."""
         first = self.fleet.first_node("n1")
+        time.sleep(0.2)  # who joins before its inviter has said where it is finds that out half a second later
         token = first.run("invite", "--uses", str(count)).stdout
         for number in range(2, count + 1):
             self.fleet.node(f"n{number}").run("join", "-", "--name", f"n{number}", stdin=token)
@@ -32,9 +35,7 @@ class Many(story.Story):
         return time.monotonic()
 
     def wait_all(self, nodes, what, count):
-        """Until each has so many, one after the other: to ask all of them all the time would be a load of its own."""
-        for node in nodes:
-            fleet.wait_until(lambda node=node: control.count(node, what) == count, 120, f"{node.name}: {count} {what}")
+        fleet.wait_each(nodes, lambda node: control.count(node, what) == count, 120, f"{count} {what}")
 
     def note_load(self, nodes):
         """What the agents have used of the processors, to judge a time by that was taken on a busy machine."""
@@ -42,25 +43,43 @@ class Many(story.Story):
         self.report("processor time of all agents since their start", round(used_s, 1), "s")
         self.report("load of the machine", round(os.getloadavg()[0], 1))
 
-    def see_each_other(self, count, goal):
-        nodes = self.form(count)
+    def seconds_to_meet(self, nodes):
+        begun = self.start_together(nodes)
+        self.wait_all(nodes, "members", len(nodes))
+        took_s = time.monotonic() - begun
+        for node in nodes:
+            processes.send(node.runner, signal.SIGTERM)
+        for node in nodes:
+            node.stop()
+        return took_s
+
+    def see_each_other(self, count, rounds, goal, peer=None):
+        """Each round has a new fleet, which starts twice; then it is the turn of the peer."""
+        times = {"for the first time": [], "again": [], "peer": []}
+        for _ in range(rounds):
+            # Removed at the end: for some seconds after deleting many files ext4 is slow to make new ones.
+            self.addCleanup(lambda former=self.fleet: self.assertFalse(former.close()))
+            self.fleet = fleet.Fleet(self.id())
+            nodes = self.form(count)
+            for occasion in ("for the first time", "again"):
+                times[occasion].append(self.seconds_to_meet(nodes))
+            if peer:
+                times["peer"].append(peer.seconds_to_meet([node.address for node in nodes]))
+        for occasion, values in times.items():
+            print(f"    {occasion}:", *(f"{value:.2f}" for value in values))
         for occasion in ("for the first time", "again"):
-            begun = self.start_together(nodes)
-            self.wait_all(nodes, "members", count)
-            self.report(f"{count} started at once see each other {occasion}", round(time.monotonic() - begun, 1), "s", goal)
-            self.note_load(nodes)
-            for node in nodes:
-                node.kill()
+            self.report(f"{count} started at once see each other {occasion}", statistics.median(times[occasion]), "s", goal)
+            if peer:
+                ratios = [ours / theirs for ours, theirs in zip(times[occasion], times["peer"])]
+                self.report("  beside as many of serf", statistics.median(ratios), "x", "<= 0.5")
 
     def test_machines(self):
-        self.see_each_other(fleet.count(8, 100), "<= 3 of 100")
-        if fleet.count(0, 1) and serf.PROGRAM:
-            took_s = serf.seconds_to_meet([node.address for node in self.fleet.nodes.values()])
-            self.report("as many of serf see each other", round(took_s, 1), "s", ">= 2 x ours")
+        is_compared = fleet.count(0, 1) and serf.PROGRAM
+        self.see_each_other(fleet.count(8, 100), fleet.count(1, 9), "<= 3 of 100", serf if is_compared else None)
 
     def test_more_machines(self):
         if fleet.count(0, 1):
-            self.see_each_other(200, "<= 10")
+            self.see_each_other(200, 1, "<= 10")
 
     def test_jobs(self):
         """One `apply` on one of the nodes."""
