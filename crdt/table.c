@@ -14,13 +14,13 @@ enum {
 
 static int compare_record(const struct tree_node *node, const void *key)
 {
-    return memcmp(&((const struct table_record *)(const void *)node)->id, key, sizeof(struct record_id));
+    return id_compare(&((const struct table_record *)(const void *)node)->id, key, sizeof(struct record_id));
 }
 
 static int compare_order(const struct tree_node *node, const void *key)
 {
-    return memcmp(&((const struct table_order *)(const void *)node)->record->id, key,
-                  sizeof(struct record_id));
+    return id_compare(&((const struct table_order *)(const void *)node)->record->id, key,
+                      sizeof(struct record_id));
 }
 
 void table_init(struct table *table)
@@ -46,7 +46,7 @@ void table_deinit(struct table *table)
     while ((node = tree_take_any(&table->jobs)))
         table_job_free((struct table_job *)(void *)node);
     record_queue_deinit(&table->changed_orders);
-    record_queue_deinit(&table->dropped);
+    free(table->dropped);
     free(table->listed);
     free(table->decoded);
     *table = (struct table){0};
@@ -98,9 +98,12 @@ const struct table_order *table_take_changed_order(struct table *table)
     return NULL;
 }
 
-bool table_take_dropped(struct table *table, struct record_id *ret_id)
+bool table_take_dropped(struct table *table, struct reconcile_item *ret_record)
 {
-    return record_queue_take(&table->dropped, ret_id);
+    if (!table->dropped_count)
+        return false;
+    *ret_record = table->dropped[--table->dropped_count];
+    return true;
 }
 
 // --- records in and out ------------------------------------------------------
@@ -110,7 +113,8 @@ static void record_forget(struct table *table, struct table_record *record)
     tree_remove(&table->records, &record->id);
     if (record->is_live)
         fingerprint_remove(&table->live, &record->id.hash);
-    record_queue_add(&table->dropped, &record->id);
+    *APPEND(table->dropped, table->dropped_count, table->dropped_capacity) =
+        (struct reconcile_item){record->stamp, record->id.hash};
 }
 
 static void drop_from_job(struct table *table, struct table_job *job, struct table_record *record)

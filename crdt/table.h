@@ -35,7 +35,8 @@ struct table {
     struct envelope_group verified; // whose records tend to come together
     struct table_job *changed_first, *changed_last;
     struct record_queue changed_orders;
-    struct record_queue dropped;
+    struct reconcile_item *dropped; // owned
+    size_t dropped_count, dropped_capacity;
     struct table_job_cache *decoded; // owned; asking fills it
     struct reconcile_item *listed;   // table_live, when it was last asked for
     size_t listed_count;
@@ -99,7 +100,7 @@ struct table_job *table_take_changed_job(struct table *table);
 // Orders that came or changed permission; NULL: no more.
 const struct table_order *table_take_changed_order(struct table *table);
 // Records that are no longer kept here: delete them from disk. False: no more.
-bool table_take_dropped(struct table *table, struct record_id *ret_id) WARN_UNUSED;
+bool table_take_dropped(struct table *table, struct reconcile_item *ret_record) WARN_UNUSED;
 
 // --- replication ---
 

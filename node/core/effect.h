@@ -44,6 +44,7 @@ struct effect_write {
     enum effect_write_kind kind;
     enum effect_write_class class;
     struct hash record;
+    uint64_t stamp; // RECORD, RECORD_DROP: of a record of the table, which is found by both; 0: by its id
     uint8_t record_kind; // enum envelope_kind
     struct node_id signer;
     struct bytes envelope;

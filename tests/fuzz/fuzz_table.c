@@ -203,9 +203,9 @@ static void check_live_list(struct table *table)
 
 static bool has_dropped(struct table *table)
 {
-    struct record_id id;
+    struct reconcile_item dropped;
     bool is_any = false;
-    while (table_take_dropped(table, &id))
+    while (table_take_dropped(table, &dropped))
         is_any = true;
     return is_any;
 }

@@ -46,6 +46,26 @@ static void what_is_taken_is_on_its_way_to_the_disk_once(void **state)
     assert_int_equal(support_room_next(room, EFFECT_STORE)->is.write.class, EFFECT_WRITE_MUST); // only here
 }
 
+static void a_record_is_dropped_by_the_stamp_it_was_written_with(void **state)
+{
+    (void)state;
+    struct intake_note note;
+    assert_int_equal(give(definition("backup", 1), INTAKE_PEER, &note), 0);
+    const struct effect_write first = support_room_next(room, EFFECT_STORE)->is.write;
+    assert_int_not_equal(first.stamp, 0);
+    for (uint64_t version = 2; table_find_record(&room->self.table, &(struct record_id){first.record});
+         version++)
+        assert_int_equal(give(definition("backup", version), INTAKE_PEER, &note), 0);
+    intake_follow(&room->intake);
+    size_t count = 0;
+    for (const struct effect *effect; (effect = support_room_next(room, EFFECT_STORE));) {
+        const struct effect_write *write = &effect->is.write;
+        count += write->kind == EFFECT_WRITE_RECORD_DROP && hash_equal(&write->record, &first.record) &&
+                 write->stamp == first.stamp;
+    }
+    assert_int_equal(count, 1);
+}
+
 static void what_comes_from_the_disk_is_not_written_back(void **state)
 {
     (void)state;
@@ -213,6 +233,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_ROOM_TEST(what_is_taken_is_on_its_way_to_the_disk_once),
+        SUPPORT_ROOM_TEST(a_record_is_dropped_by_the_stamp_it_was_written_with),
         SUPPORT_ROOM_TEST(what_comes_from_the_disk_is_not_written_back),
         SUPPORT_ROOM_TEST(the_runner_is_shown_what_replaces_or_stops_a_job_at_once),
         SUPPORT_ROOM_TEST(what_is_malformed_or_forged_is_counted_and_named),

@@ -101,6 +101,51 @@ static void a_database_of_a_later_version_is_not_touched(void **state)
     expect_refusal(STORE_NEWER, "newer version");
 }
 
+static void write_stamped(enum effect_write_kind kind, uint8_t number, uint64_t stamp)
+{
+    const struct fleet_id fleet = {.hash = {.b = {7}}};
+    struct envelope_signer key = support_signer(&fleet, 2);
+    struct buffer envelope = {0};
+    struct effect_write write = {.kind = kind, .stamp = stamp, .record_kind = ENVELOPE_PAUSE};
+    write.record = envelope_sign(&key, ENVELOPE_PAUSE, (struct bytes){&number, 1}, &envelope).hash;
+    write.envelope = buffer_view(&envelope);
+    support_store_write(fixture, &write);
+    buffer_deinit(&envelope);
+}
+
+static size_t count_records(void)
+{
+    struct support_rows rows;
+    support_store_reload(fixture, &rows);
+    size_t count = support_rows_count(&rows, EVENT_ROW_RECORD);
+    support_rows_deinit(&rows);
+    return count;
+}
+
+static void records_from_before_stamps_were_kept_stay_until_they_are_dropped(void **state)
+{
+    (void)state;
+    sqlite3 *connection;
+    write_stamped(EFFECT_WRITE_RECORD, 1, 100);
+    write_stamped(EFFECT_WRITE_RECORD, 2, 200);
+    support_store_close(fixture);
+    assert_int_equal(sqlite3_open(fixture->path, &connection), SQLITE_OK);
+    assert_int_equal(
+        sqlite3_exec(connection,
+                     "CREATE TABLE old AS SELECT row, id, kind, number, envelope FROM record;"
+                     "DROP TABLE record; ALTER TABLE old RENAME TO record; PRAGMA user_version = 3",
+                     NULL, NULL, NULL),
+        SQLITE_OK);
+    sqlite3_close(connection);
+    assert_int_equal(count_records(), 2);
+    write_stamped(EFFECT_WRITE_RECORD, 3, 300);
+    write_stamped(EFFECT_WRITE_RECORD, 3, 300);
+    assert_int_equal(count_records(), 3);
+    write_stamped(EFFECT_WRITE_RECORD_DROP, 1, 100);
+    write_stamped(EFFECT_WRITE_RECORD_DROP, 3, 300);
+    assert_int_equal(count_records(), 1);
+}
+
 static void two_processes_do_not_share_a_store(void **state)
 {
     (void)state;
@@ -177,6 +222,7 @@ int main(void)
         TEST(a_database_of_a_later_version_is_not_touched),
         TEST(two_processes_do_not_share_a_store),
         TEST(the_index_of_the_log_is_no_file),
+        TEST(records_from_before_stamps_were_kept_stay_until_they_are_dropped),
         TEST(a_store_below_no_directory_is_an_error),
         TEST(the_generation_rises_with_every_start),
         TEST(the_generation_survives_the_loss_of_either_place),

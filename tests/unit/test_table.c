@@ -167,9 +167,8 @@ static void only_a_few_superseded_definitions_are_kept(void **state)
         assert_int_equal(support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, version)), 0);
     assert_int_equal(job("backup")->record_count, 1 + TABLE_JOB_OLD_DEFINITION_COUNT_MAX);
     size_t dropped = 0;
-    struct record_id id;
-    while (table_take_dropped(&fx.table, &id)) {
-        assert_null(table_find_record(&fx.table, &id));
+    for (struct reconcile_item item; table_take_dropped(&fx.table, &item);) {
+        assert_null(table_find_record(&fx.table, &(struct record_id){item.id}));
         dropped++;
     }
     assert_int_equal(dropped, 20 - 1 - TABLE_JOB_OLD_DEFINITION_COUNT_MAX);
@@ -386,7 +385,6 @@ static void an_order_is_forgotten_a_day_after_its_window(void **state)
 {
     (void)state;
     struct support_record record = support_order(&fx, &fx.alice, "backup", 0);
-    struct record_id id;
     support_table_add(&fx, &record);
     int64_t end_ms = SUPPORT_WALL_MS + 600000 + DAY;
     int64_t hour_ms = end_ms - end_ms % HOUR;
@@ -394,8 +392,9 @@ static void an_order_is_forgotten_a_day_after_its_window(void **state)
     assert_non_null(table_find_order(&fx.table, &record.id));
     table_prune(&fx.table, hour_ms + HOUR);
     assert_null(table_find_order(&fx.table, &record.id));
-    assert_true(table_take_dropped(&fx.table, &id));
-    assert_true(hash_equal(&id.hash, &record.id.hash));
+    struct reconcile_item dropped;
+    assert_true(table_take_dropped(&fx.table, &dropped));
+    assert_true(hash_equal(&dropped.id, &record.id.hash));
     assert_int_equal(fx.table.live.count, 0);
     assert_int_equal(support_table_add(&fx, &record), TABLE_EXPIRED); // a peer that has not pruned yet
     support_record_deinit(&record);

@@ -56,7 +56,7 @@ static bool may_be_asked_for(const struct intake *intake, const struct envelope 
 // is kept even where the disk is found full only now: it takes the ballast's room. What comes after that is
 // refused before it is in force (api/api_put.c).
 static uint64_t write(struct intake *intake, const struct envelope *envelope, enum intake_origin origin,
-                      const struct record_id *id)
+                      const struct intake_note *note)
 {
     bool may_lack =
         origin != INTAKE_PERSON && (envelope->kind == ENVELOPE_DEFINITION ||
@@ -66,7 +66,8 @@ static uint64_t write(struct intake *intake, const struct envelope *envelope, en
     const struct effect_write write = {.kind = EFFECT_WRITE_RECORD,
                                        .class = may_lack ? EFFECT_WRITE_MAY : EFFECT_WRITE_MUST,
                                        .can_wait = is_of_newcomer && fleet_is_starting(intake->fleet),
-                                       .record = id->hash,
+                                       .record = note->id.hash,
+                                       .stamp = note->stamp,
                                        .record_kind = envelope->kind,
                                        .signer = envelope->signer,
                                        .envelope = envelope->whole};
@@ -165,10 +166,11 @@ static int take_table(struct intake *intake, const struct envelope *envelope, en
     else
         outcome = table_add(&intake->self->table, &intake->self->authority, envelope->whole, &note->id);
     if (outcome == 0 || outcome == TABLE_SUPERSEDED) {
-        note->id = intake_id(intake, envelope);
+        if (origin == INTAKE_DISK)
+            note->id = intake_id(intake, envelope);
         const struct table_record *record = table_find_record(&intake->self->table, &note->id);
         if (record)
-            stamp_seen(&intake->self->stamps, record->stamp);
+            stamp_seen(&intake->self->stamps, note->stamp = record->stamp);
         return 0;
     }
     if (outcome == TABLE_KNOWN)
@@ -223,12 +225,19 @@ int intake_record(struct intake *intake, struct bytes bytes, enum intake_origin 
         intake->self->rejected++;
     if (outcome || origin == INTAKE_DISK)
         return outcome;
-    ret_note->ticket = write(intake, &envelope, origin, &ret_note->id);
+    ret_note->ticket = write(intake, &envelope, origin, ret_note);
     if (concerns_runner(envelope.kind) && !may_be_asked_for(intake, &envelope, &ret_note->id))
         runner_feed_bytes(intake->self, bytes);
     if (envelope.kind == ENVELOPE_AUTHORITY)
         runner_feed_stops(intake->self); // a revocation may have voided what stood above them
     return 0;
+}
+
+static void drop(struct intake *intake, const struct hash *id, uint64_t stamp)
+{
+    const struct effect_write write = {
+        .kind = EFFECT_WRITE_RECORD_DROP, .class = EFFECT_WRITE_MUST, .record = *id, .stamp = stamp};
+    outbox_write(&intake->self->outbox, &write);
 }
 
 void intake_follow(struct intake *intake)
@@ -239,13 +248,10 @@ void intake_follow(struct intake *intake)
     const struct table_order *order;
     while ((order = table_take_changed_order(&intake->self->table)))
         orders_follow(intake->schedule, order);
-    struct record_id dropped;
-    while (table_take_dropped(&intake->self->table, &dropped) ||
-           directory_take_dropped(&intake->self->directory, &dropped)) {
-        const struct effect_write write = {
-            .kind = EFFECT_WRITE_RECORD_DROP, .class = EFFECT_WRITE_MUST, .record = dropped.hash};
-        outbox_write(&intake->self->outbox, &write);
-    }
+    for (struct reconcile_item dropped; table_take_dropped(&intake->self->table, &dropped);)
+        drop(intake, &dropped.id, dropped.stamp);
+    for (struct record_id dropped; directory_take_dropped(&intake->self->directory, &dropped);)
+        drop(intake, &dropped.hash, 0);
 }
 
 static int retry(struct intake *intake, const struct sync_waiting *waiting)

@@ -22,6 +22,7 @@ enum intake_outcome { // 0: taken and new
 
 struct intake_note {
     struct record_id id;
+    uint64_t stamp;   // of a record of the table
     const char *text; // why it was refused
     uint64_t ticket;  // of the write that makes it durable; 0: none
 };

@@ -48,6 +48,14 @@ static const char *const steps[] = {
     "DROP INDEX item_long;"
     "CREATE INDEX item_long ON item (job, last, first, life, version, trigger, target, cause, kind) WHERE "
     "last - first > 60000;",
+
+    // Ids are hashes: by them alone, each of thousands of new records would dirty a page of its own.
+    "CREATE TABLE stamped (row INTEGER PRIMARY KEY, id BLOB NOT NULL, kind INTEGER NOT NULL,"
+    " number INTEGER NOT NULL, stamp INTEGER NOT NULL, envelope BLOB NOT NULL, UNIQUE (stamp, id));"
+    "INSERT INTO stamped SELECT row, id, kind, number, 0, envelope FROM record;"
+    "DROP TABLE record;"
+    "ALTER TABLE stamped RENAME TO record;"
+    "CREATE INDEX record_order ON record (kind, number);",
 };
 
 static int take_step(struct database *database, int version)

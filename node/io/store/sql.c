@@ -52,8 +52,9 @@ static const char *const texts[SQL_COUNT] = {
     [SQL_META_FIND] = "SELECT value FROM meta WHERE key = ?1",
     [SQL_META_ALL] = "SELECT key, value FROM meta",
 
-    [SQL_RECORD_ADD] = "INSERT OR IGNORE INTO record (id, kind, number, envelope) VALUES (?1, ?2, ?3, ?4)",
-    [SQL_RECORD_DROP] = "DELETE FROM record WHERE id = ?1",
+    [SQL_RECORD_ADD] =
+        "INSERT OR IGNORE INTO record (id, stamp, kind, number, envelope) VALUES (?1, ?2, ?3, ?4, ?5)",
+    [SQL_RECORD_DROP] = "DELETE FROM record WHERE id = ?1 AND stamp IN (0, ?2)",
     [SQL_RECORD_KINDS] =
         "SELECT id, envelope FROM record WHERE kind BETWEEN ?1 AND ?2 ORDER BY kind, number, row",
 

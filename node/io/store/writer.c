@@ -245,9 +245,10 @@ static int add_record(struct database *database, const struct effect_write *writ
     bool is_authority = write->record_kind == ENVELOPE_AUTHORITY;
     sqlite3_stmt *statement = database_prepare(database, SQL_RECORD_ADD);
     database_bind_hash(statement, 1, &write->record);
-    database_bind_number(statement, 2, write->record_kind);
-    database_bind_number(statement, 3, is_authority ? (int64_t)authority_number_of(write->envelope) : 0);
-    database_bind_bytes(statement, 4, write->envelope);
+    database_bind_number(statement, 2, (int64_t)write->stamp);
+    database_bind_number(statement, 3, write->record_kind);
+    database_bind_number(statement, 4, is_authority ? (int64_t)authority_number_of(write->envelope) : 0);
+    database_bind_bytes(statement, 5, write->envelope);
     return database_run(database, statement);
 }
 
@@ -255,6 +256,7 @@ static int drop_record(struct database *database, const struct effect_write *wri
 {
     sqlite3_stmt *statement = database_prepare(database, SQL_RECORD_DROP);
     database_bind_hash(statement, 1, &write->record);
+    database_bind_number(statement, 2, (int64_t)write->stamp);
     return database_run(database, statement);
 }
 
