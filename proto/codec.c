@@ -270,10 +270,13 @@ static void codec_read_list(struct codec *codec, const struct codec_field *field
     memcpy(out + field->count_offset, &count, sizeof count);
 }
 
+// Rows mostly come in the order of their numbers, as the descriptor's fields do: `after` is that of the last.
 static const ProtobufCFieldDescriptor *codec_find(const ProtobufCMessageDescriptor *descriptor,
-                                                  uint16_t number)
+                                                  uint16_t number, const ProtobufCFieldDescriptor *after)
 {
-    const ProtobufCFieldDescriptor *wire = protobuf_c_message_descriptor_get_field(descriptor, number);
+    const ProtobufCFieldDescriptor *wire = after ? after + 1 : descriptor->fields;
+    if (wire == descriptor->fields + descriptor->n_fields || wire->id != number)
+        wire = protobuf_c_message_descriptor_get_field(descriptor, number);
     assert(wire); // a row speaks of a field in the .proto file
     return wire;
 }
@@ -284,9 +287,10 @@ void codec_read(struct codec *codec, const struct codec_record *record, const vo
     const ProtobufCMessageDescriptor *descriptor = ((const ProtobufCMessage *)message)->descriptor;
     const uint8_t *in = message;
     uint8_t *to = out;
+    const ProtobufCFieldDescriptor *wire = NULL;
     for (size_t i = 0; i < record->field_count; i++) {
         const struct codec_field *field = &record->fields[i];
-        const ProtobufCFieldDescriptor *wire = codec_find(descriptor, field->number);
+        wire = codec_find(descriptor, field->number, wire);
         if (wire->label == PROTOBUF_C_LABEL_REPEATED)
             codec_read_list(codec, field, wire, in, to);
         else
@@ -354,6 +358,8 @@ static void codec_write_list(const struct codec_field *field, const ProtobufCFie
     const uint8_t *items;
     memcpy(&count, in + field->count_offset, sizeof count);
     memcpy(&items, in + field->offset, sizeof items);
+    if (!count)
+        return;
     uint8_t *out = codec_put_room(room, count, size);
     for (size_t i = 0; i < count; i++)
         codec_write_value(field, wire, items + i * field->size, room, out + i * size);
@@ -366,10 +372,11 @@ void *codec_write(const struct codec_record *record, const ProtobufCMessageDescr
 {
     uint8_t *message = codec_put_room(room, 1, descriptor->sizeof_message);
     const uint8_t *from = in;
+    const ProtobufCFieldDescriptor *wire = NULL;
     protobuf_c_message_init(descriptor, message);
     for (size_t i = 0; i < record->field_count; i++) {
         const struct codec_field *field = &record->fields[i];
-        const ProtobufCFieldDescriptor *wire = codec_find(descriptor, field->number);
+        wire = codec_find(descriptor, field->number, wire);
         if (wire->label == PROTOBUF_C_LABEL_REPEATED)
             codec_write_list(field, wire, from, room, message);
         else
@@ -380,14 +387,21 @@ void *codec_write(const struct codec_record *record, const ProtobufCMessageDescr
     return message;
 }
 
+struct codec_sink {
+    ProtobufCBuffer base; // first
+    struct buffer *out;
+};
+
+static void codec_append(ProtobufCBuffer *sink, size_t size, const uint8_t *data)
+{
+    buffer_add(((struct codec_sink *)sink)->out, data, size);
+}
+
 void codec_encode(const struct codec_record *record, const void *in, struct buffer *out)
 {
     struct arena room = {0};
-    const ProtobufCMessage *message = codec_write(record, record->descriptor, in, &room);
-    size_t size = protobuf_c_message_get_packed_size(message);
-    uint8_t *packed = codec_put_room(&room, 1, size);
-    protobuf_c_message_pack(message, packed);
-    buffer_add(out, packed, size);
+    struct codec_sink sink = {{codec_append}, out};
+    protobuf_c_message_pack_to_buffer(codec_write(record, record->descriptor, in, &room), &sink.base);
     arena_deinit(&room);
 }
 

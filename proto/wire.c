@@ -1,7 +1,5 @@
 #include "proto/wire.h"
 
-#include <string.h>
-
 struct wire wire_reading(struct bytes input)
 {
     return (struct wire){.reader = {.rest = input}};
@@ -20,41 +18,6 @@ bool wire_is_done(const struct wire *wire)
 void wire_check(struct wire *wire, bool holds)
 {
     wire->failed |= !wire->out && !holds;
-}
-
-uint64_t wire_load(const void *from, size_t size, bool is_signed)
-{
-    uint8_t u8;
-    uint16_t u16;
-    uint32_t u32;
-    uint64_t u64;
-    switch (size) {
-    case sizeof u8:
-        memcpy(&u8, from, size);
-        return u8;
-    case sizeof u16:
-        memcpy(&u16, from, size);
-        return u16;
-    case sizeof u32:
-        memcpy(&u32, from, size);
-        return is_signed ? (uint64_t)(int64_t)(int32_t)u32 : u32;
-    default:
-        assert(size == sizeof u64);
-        memcpy(&u64, from, sizeof u64);
-        return u64;
-    }
-}
-
-void wire_store(uint64_t value, void *to, size_t size)
-{
-    uint8_t u8 = (uint8_t)value;
-    uint16_t u16 = (uint16_t)value;
-    uint32_t u32 = (uint32_t)value;
-    const void *from = size == sizeof u8    ? (const void *)&u8
-                       : size == sizeof u16 ? (const void *)&u16
-                       : size == sizeof u32 ? (const void *)&u32
-                                            : &value;
-    memcpy(to, from, size);
 }
 
 void wire_number(struct wire *wire, void *member, size_t member_size, size_t size)

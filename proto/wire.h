@@ -6,6 +6,8 @@
 #ifndef PROTO_WIRE_H
 #define PROTO_WIRE_H
 
+#include <string.h>
+
 #include "proto/bytes.h"
 
 struct wire {
@@ -27,8 +29,43 @@ void wire_bool(struct wire *wire, bool *member);
 void wire_bytes(struct wire *wire, void *member, size_t size);
 void wire_rest(struct wire *wire, struct bytes *member); // all that follows; a view into the input
 
-// Integers of 1, 2, 4 or 8 bytes, wherever they lie.
-uint64_t wire_load(const void *from, size_t size, bool is_signed);
-void wire_store(uint64_t value, void *to, size_t size);
+// Integers of 1, 2, 4 or 8 bytes, wherever they lie. Inline: a record has dozens.
+static inline uint64_t wire_load(const void *from, size_t size, bool is_signed)
+{
+    uint8_t u8;
+    uint16_t u16;
+    uint32_t u32;
+    uint64_t u64;
+    switch (size) {
+    case sizeof u8:
+        memcpy(&u8, from, size);
+        return u8;
+    case sizeof u16:
+        memcpy(&u16, from, size);
+        return u16;
+    case sizeof u32:
+        memcpy(&u32, from, size);
+        return is_signed ? (uint64_t)(int64_t)(int32_t)u32 : u32;
+    default:
+        assert(size == sizeof u64);
+        memcpy(&u64, from, sizeof u64);
+        return u64;
+    }
+}
+
+static inline void wire_store(uint64_t value, void *to, size_t size)
+{
+    uint8_t u8 = (uint8_t)value;
+    uint16_t u16 = (uint16_t)value;
+    uint32_t u32 = (uint32_t)value;
+    if (size == sizeof u8)
+        memcpy(to, &u8, sizeof u8);
+    else if (size == sizeof u16)
+        memcpy(to, &u16, sizeof u16);
+    else if (size == sizeof u32)
+        memcpy(to, &u32, sizeof u32);
+    else
+        memcpy(to, &value, sizeof value);
+}
 
 #endif
