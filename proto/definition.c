@@ -240,18 +240,23 @@ static struct hash definition_hash(const char *tag, const struct definition *def
     return hasher_finish(&hasher);
 }
 
+void definition_set_version(struct definition *definition, const struct definition *of)
+{
+    definition->life = of->life;
+    definition->version = of->version;
+    definition->stamp = of->stamp;
+    definition->edited_from = of->edited_from;
+    definition->settles = of->settles;
+    definition->settle_count = of->settle_count;
+    definition->schedule_version = of->schedule_version;
+    definition->since = of->since;
+    definition->authority_number = of->authority_number;
+}
+
 struct hash definition_content(const struct definition *definition)
 {
     struct definition content = *definition;
-    content.life = 0;
-    content.version = 0;
-    content.stamp = 0;
-    content.edited_from = (struct hash){0};
-    content.settles = NULL;
-    content.settle_count = 0;
-    content.schedule_version = 0;
-    content.since = 0;
-    content.authority_number = 0;
+    definition_set_version(&content, &(struct definition){0});
     return definition_hash("katydid-content-1", &content);
 }
 

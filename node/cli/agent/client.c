@@ -102,6 +102,7 @@ void client_send(struct client *client, const struct control_request *request)
     buffer_add(&client->request, message.data, message.size);
     buffer_deinit(&message);
     buffer_clear(&client->input);
+    client->taken_size = 0;
     client->reply_count = 0;
     client->reconnect_count = 0;
     client->is_ended = false;
@@ -166,6 +167,7 @@ static bool reconnect(struct client *client)
         return false;
     }
     buffer_clear(&client->input);
+    client->taken_size = 0;
     write_request(client);
     return true;
 }
@@ -176,6 +178,7 @@ static bool fill_message(struct client *client, struct bytes *ret_message)
     for (;;) {
         struct reader reader;
         reader_init(&reader, buffer_view(&client->input));
+        (void)reader_bytes(&reader, client->taken_size);
         uint32_t size = reader_u32(&reader);
         if (!reader.failed && size > LIMIT_CONTROL_FRAME_SIZE_MAX) {
             end_here(client, "what answers at the control socket is not an agent of this version");
@@ -187,6 +190,8 @@ static bool fill_message(struct client *client, struct bytes *ret_message)
             return true;
         }
         uint8_t part[64 * 1024];
+        buffer_drop_front(&client->input, client->taken_size);
+        client->taken_size = 0;
         if (!wait_for_bytes(client))
             return false;
         ssize_t got = recv(client->socket, part, sizeof part, 0);
@@ -205,7 +210,7 @@ static bool take_reply(struct client *client, struct control_reply *ret_reply)
         return false;
     arena_deinit(&client->arena);
     int outcome = control_reply_decode(message, &client->arena, ret_reply);
-    buffer_drop_front(&client->input, 4 + message.size);
+    client->taken_size += 4 + message.size;
     client->reply_count++;
     if (outcome)
         end_here(client, "the agent's answer makes no sense; are agent and command of one version?");

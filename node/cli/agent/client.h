@@ -19,6 +19,7 @@ struct client {
     bool waits_for_ever;   // no limit on the next replies: follow, wait
     const char *awaited;   // what a slow answer waits for, in words; NULL: the agent
     struct buffer input;   // owned
+    size_t taken_size;     // of it: replies that were decoded
     struct arena arena;    // of the reply handed out last
     struct arena kept;     // of what client_ask handed out
     struct buffer request; // sent again when the agent restarts before it has answered

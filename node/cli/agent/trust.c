@@ -184,6 +184,7 @@ int trust_open_definition(const struct trust *trust, const char *job, struct byt
     if (status != COMMAND_DONE)
         return status;
     ret->id = record.id;
+    ret->body = record.envelope.body;
     if (definition_decode(record.envelope.body, &ret->arena, &ret->definition)) {
         arena_deinit(&ret->arena);
         return print_failure("the definition of %s cannot be read by this version", job);

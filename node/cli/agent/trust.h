@@ -31,6 +31,7 @@ int trust_load_pin(const char *directory, struct pin *ret_pin) WARN_UNUSED;
 struct trust_definition {
     struct arena arena; // owns what `definition` points into
     struct definition definition;
+    struct bytes body; // borrowed: of the envelope
     struct record_id id;
     struct node_id signer_id;
     const char *signer;         // the operator's name

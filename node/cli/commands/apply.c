@@ -98,8 +98,8 @@ static int plan_job(void *context, const struct job_view *view)
     const struct definition *base = view->row ? &view->signed_.definition : NULL;
     job_change_keep_anchors(job, base);
     // What does not run any more because of its signer is signed anew.
-    bool is_same =
-        base && view->signed_.permission == PERMISSION_GRANTED && job_change_is_none(definition, base);
+    bool is_same = base && view->signed_.permission == PERMISSION_GRANTED &&
+                   job_change_is_signed(definition, base, view->signed_.body);
     enum step_kind kind = is_same ? STEP_UNCHANGED : base ? STEP_CHANGED : STEP_ADDED;
     struct step *step = add_step(planning->plan, kind, view->job);
     step->wanted = job;
@@ -174,9 +174,9 @@ struct work {
 };
 
 struct works {         // of the jobs that are added
-    struct work *list; // owned, by hash
+    struct work *list; // owned, by hash; NULL until the table shows a job that is not in the files
     size_t count;
-    const struct job_set *set;
+    const struct plan *plan;
 };
 
 static int compare_work(const void *element, const void *hash)
@@ -184,16 +184,29 @@ static int compare_work(const void *element, const void *hash)
     return memcmp(&((const struct work *)element)->hash, hash, sizeof(struct hash));
 }
 
+static void list_works(struct works *works)
+{
+    const struct plan *plan = works->plan;
+    works->list = base_alloc(plan->count, sizeof *works->list);
+    for (size_t i = 0; i < plan->count; i++)
+        if (plan->steps[i].kind == STEP_ADDED)
+            works->list[works->count++] =
+                (struct work){work_of(&plan->steps[i].wanted->definition), plan->steps[i].job};
+    qsort(works->list, works->count, sizeof *works->list, compare_work); // the hash is first
+}
+
 // Whoever gives a job another name in its file has two jobs then.
 static int notice_renamed(void *context, const struct job_view *view)
 {
-    const struct works *works = context;
+    struct works *works = context;
     const struct definition *old = &view->signed_.definition;
+    if (job_set_has_job(&works->plan->set, old->namespace_name, old->name))
+        return COMMAND_DONE;
+    if (!works->list)
+        list_works(works);
     struct hash hash = work_of(old);
     size_t at;
-    if (job_set_has_job(works->set, old->namespace_name, old->name) ||
-        !sorted_find(SORTED(works->list, works->count, compare_work), &hash, &at))
-        return COMMAND_DONE;
+    (void)sorted_find(SORTED(works->list, works->count, compare_work), &hash, &at);
     for (; at < works->count && hash_equal(&works->list[at].hash, &hash); at++)
         print_notice("%s does what %s does and is not in the files: both will run; `katydid rm %s` ends that",
                      job_view_short(view->job), job_view_short(works->list[at].job),
@@ -203,12 +216,7 @@ static int notice_renamed(void *context, const struct job_view *view)
 
 static int look_for_renamed(const struct plan *plan, struct session *session)
 {
-    struct works works = {.list = base_alloc(plan->count, sizeof *works.list), .set = &plan->set};
-    for (size_t i = 0; i < plan->count; i++)
-        if (plan->steps[i].kind == STEP_ADDED)
-            works.list[works.count++] =
-                (struct work){work_of(&plan->steps[i].wanted->definition), plan->steps[i].job};
-    qsort(works.list, works.count, sizeof *works.list, compare_work); // the hash is first
+    struct works works = {.plan = plan};
     int status = job_view_each(&session->client, &session->trust, notice_renamed, &works);
     free(works.list);
     return status;
@@ -272,8 +280,10 @@ static void print_plan(const struct command_line *line, const struct plan *plan,
     for (size_t i = 0; i < COUNT_OF(STEP_WORDS); i++)
         json_object_set_new(document, STEP_WORDS[i], lists[i] = json_array());
     for (size_t i = 0; i < plan->count; i++) {
-        json_array_append_new(lists[plan->steps[i].kind], document_text(job_view_short(plan->steps[i].job)));
-        if (!is_json && plan->steps[i].kind != STEP_UNCHANGED)
+        if (is_json)
+            json_array_append_new(lists[plan->steps[i].kind],
+                                  document_text(job_view_short(plan->steps[i].job)));
+        else if (plan->steps[i].kind != STEP_UNCHANGED)
             print_step(&plan->steps[i]);
     }
     json_object_set_new(document, "dry_run", json_boolean(why_not[0]));

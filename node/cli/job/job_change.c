@@ -19,6 +19,18 @@ bool job_change_is_none(const struct definition *definition, const struct defini
     return hash_equal(&wanted, &present);
 }
 
+bool job_change_is_signed(const struct definition *definition, const struct definition *base,
+                          struct bytes body)
+{
+    struct definition same = *definition;
+    struct buffer encoded = {0};
+    definition_set_version(&same, base);
+    definition_encode(&same, &encoded);
+    bool is_equal = bytes_equal(buffer_view(&encoded), body);
+    buffer_deinit(&encoded);
+    return is_equal || job_change_is_none(definition, base); // another encoder may say the same otherwise
+}
+
 void job_change_begin(struct definition *definition, uint64_t life, uint64_t stamp)
 {
     definition->life = life;

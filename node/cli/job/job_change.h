@@ -12,6 +12,9 @@
 void job_change_keep_anchors(struct job_schema_job *job, const struct definition *base);
 // Whether the person wants nothing that `base` does not say already.
 bool job_change_is_none(const struct definition *definition, const struct definition *base);
+// The same at half the cost, where `body` is what `base` was read from.
+bool job_change_is_signed(const struct definition *definition, const struct definition *base,
+                          struct bytes body);
 
 void job_change_begin(struct definition *definition, uint64_t life, uint64_t stamp);
 // `base` is what the person saw: the version edited, and the conflicts shown beside it, which this one

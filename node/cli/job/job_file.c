@@ -97,7 +97,7 @@ void job_file_set(struct arena *arena, struct job_file_node *map, const char *ke
 const struct job_file_node *job_file_find(const struct job_file_node *map, const char *key)
 {
     for (size_t i = 0; map && map->kind == JOB_FILE_MAP && i < map->count; i++) {
-        if (strcmp(map->entries[i].key, key) == 0)
+        if (map->entries[i].key[0] == key[0] && strcmp(map->entries[i].key, key) == 0)
             return map->entries[i].value;
     }
     return NULL;

@@ -222,6 +222,19 @@ static bool check_triggers(struct job_reading *reading, const struct job_file_no
     return job_file_refuse(reading->value.error, place, "%s", error.error.text);
 }
 
+// More than all this can take in a record. Recursion ends: the depth of a file is bounded.
+static size_t weight_of(const struct job_file_node *node)
+{
+    size_t weight = 2 * NAME_ROOM; // a value may be given a namespace
+    if (!node || node->kind == JOB_FILE_SCALAR)
+        return node ? weight + strlen(node->text) : 0;
+    for (size_t i = 0; i < node->count; i++)
+        weight += node->kind == JOB_FILE_LIST
+                      ? weight_of(node->items[i])
+                      : strlen(node->entries[i].key) + weight_of(node->entries[i].value);
+    return weight;
+}
+
 static bool check_whole(struct job_reading *reading, const struct job_file_node *map)
 {
     struct definition *definition = reading->definition;
@@ -247,7 +260,8 @@ static bool check_whole(struct job_reading *reading, const struct job_file_node 
     if (definition->due_count && !due_count_calendars(definition))
         return job_file_refuse(reading->value.error, map->place,
                                "`count` counts due times: it goes with cron, at, and every from an anchor");
-    definition_encode(definition, &encoded);
+    if (weight_of(map) + weight_of(reading->context->defaults) > LIMIT_DEFINITION_SIZE_MAX / 2)
+        definition_encode(definition, &encoded);
     size_t size = encoded.size;
     buffer_deinit(&encoded);
     if (size > LIMIT_DEFINITION_SIZE_MAX - 1024) // room for ids, stamps and the signature

@@ -264,7 +264,7 @@ bool job_value_check_keys(const struct job_value *reader, const struct job_file_
         const char *key = map->entries[i].key;
         bool is_known = false;
         for (size_t k = 0; k < count && !is_known; k++)
-            is_known = strcmp(known[k], key) == 0;
+            is_known = known[k][0] == key[0] && strcmp(known[k], key) == 0;
         if (is_known)
             continue;
         const char *near = nearest_find(key, known, count);

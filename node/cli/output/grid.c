@@ -44,12 +44,21 @@ size_t grid_row_count(const struct grid *grid)
     return grid->cell_count / grid->column_count - 1;
 }
 
+static void print_blanks(size_t count, FILE *out)
+{
+    while (count--)
+        putc_unlocked(' ', out);
+}
+
 static void print_cell(const struct grid_cell *cell, enum terminal_colour colour, size_t padding,
                        bool is_right, FILE *out)
 {
-    int before = is_right ? (int)padding : 0, after = is_right ? 0 : (int)padding;
-    fprintf(out, "%*s%s%s%s%*s", before, "", terminal_start(colour), cell->text, terminal_reset(colour),
-            after, "");
+    print_blanks(is_right ? padding : 0, out);
+    if (colour == TERMINAL_PLAIN)
+        fputs(cell->text, out);
+    else
+        fprintf(out, "%s%s%s", terminal_start(colour), cell->text, terminal_reset(colour));
+    print_blanks(is_right ? 0 : padding, out);
 }
 
 // Whether the row goes on: blanks at the end of a line are noise.

@@ -76,11 +76,22 @@ static void add_escape(struct buffer *out, uint32_t character)
     buffer_add(out, text, (size_t)size);
 }
 
+// Of the printable ASCII with which it begins: nearly all that is ever printed.
+static size_t plain_size(struct bytes text)
+{
+    size_t size = 0;
+    while (size < text.size && text.data[size] >= ' ' && text.data[size] < 0x7f)
+        size++;
+    return size;
+}
+
 void terminal_escape(struct bytes text, enum terminal_lines lines, struct buffer *out)
 {
     while (text.size) {
-        uint32_t character = 0;
-        size_t size = terminal_decode(text, &character);
+        uint32_t character = ' ';
+        size_t size = plain_size(text);
+        if (!size)
+            size = terminal_decode(text, &character);
         bool passes = lines == TERMINAL_MANY_LINES && (character == '\n' || character == '\t');
         bool is_control = character < 0x20 || (character >= 0x7f && character < 0xa0);
         if (size == 0) {
@@ -98,6 +109,8 @@ void terminal_escape(struct bytes text, enum terminal_lines lines, struct buffer
 char *terminal_escape_text(const char *text)
 {
     struct buffer out = {0};
+    if (!text[plain_size(bytes_of_text(text))])
+        return base_copy_text(text);
     terminal_escape(bytes_of_text(text), TERMINAL_ONE_LINE, &out);
     buffer_add_u8(&out, 0);
     return (char *)out.data;
@@ -106,7 +119,8 @@ char *terminal_escape_text(const char *text)
 size_t terminal_width(const char *text)
 {
     struct bytes rest = bytes_of_text(text);
-    size_t width = 0;
+    size_t width = plain_size(rest);
+    rest = bytes_of(rest.data + width, rest.size - width);
     while (rest.size) {
         uint32_t character = 0;
         size_t size = terminal_decode(rest, &character);

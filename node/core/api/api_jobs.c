@@ -70,7 +70,7 @@ static struct jobs_last last_of(const struct job *job)
 static void reply_job(struct api *api, uint64_t client, const struct job *job, bool whole)
 {
     const struct jobs_last last = last_of(job);
-    struct table_job *row = jobs_row(api->jobs, job->name);
+    struct table_job *row = job->row;
     struct names keepers = {0};
     struct bytes conflicts[ANSWER_LIST_MAX], pauses[ANSWER_LIST_MAX];
     struct owner_rank rank;

@@ -84,11 +84,12 @@ void api_status_done(struct api *api, struct answer *answer)
         .listen_count = api->self->address_count,
         .problems = problems.list,
         .problem_count = problems.count,
-        .table_digest = table_digest(&api->self->table),
         .rejected = api->self->rejected,
         .repair_bytes = api->net->sync.repair_bytes,
         .records = (uint32_t)api->self->table.records.count,
     };
+    if (!answer->local) // as every command that signs asks first: it reads the whole table
+        reply.is.status.table_digest = table_digest(&api->self->table);
     fleet_count_members(api->fleet, &reply.is.status);
     count_jobs(api, &reply.is.status);
     answer_reply(api->answers, client, &reply);
