@@ -1,6 +1,6 @@
 """What tools/bench prints: each figure of katydid beside the least that could do the same, measured in turns.
 
-    bench.py [--rounds N] [PART]...      parts: runs late next heap burst starts memory successor (default all)
+    bench.py [--rounds N] [PART]...      parts: runs late next heap burst starts memory table idle successor
 
 A round measures ours and bare right after each other, so both meet the same neighbours; the table has the
 medians of both, and as ratio the median of the ratios of the rounds. Nothing here fails because of a figure.
@@ -17,13 +17,14 @@ import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.path.join(ROOT, "build", "release")
-os.environ["KATYDID_BINARY"] = os.path.join(BUILD, "katydid")
+os.environ.setdefault("KATYDID_BINARY", os.path.join(BUILD, "katydid"))
 sys.path.insert(0, os.path.join(ROOT, "tests", "real"))
 
 import fleet  # noqa: E402 (it reads KATYDID_BINARY)
 import history  # noqa: E402
 import processes  # noqa: E402
 import starts  # noqa: E402
+import tables  # noqa: E402
 
 RUN_COUNT = 1000
 TRUE = "/bin/true"
@@ -255,33 +256,14 @@ def note_memory(table, node, idle, what, rounds):
             table.add(f"PSS idle, {what}, {name}", ours[1], bare[1], "MB", "<= 3" if name[0] == "b" else "")
 
 
-IDLE_SECONDS = 22  # an agent gives memory back 5 s, and again 20 s, after the last thing it wrote
-JOB_COUNT = 5000
-
-
-def note_jobs(table, node, empty_mb):
-    full_mb = memory_of([node.network_process()])[1]
-    table.add("PSS of the network process per job, after a restart", (full_mb - empty_mb) * 2 ** 20 / JOB_COUNT,
-              None, "B", "<= 600")
-
-
 def measure_memory(table, rounds):
     with Agents() as agents:
         node, idle = agents.first_node(), start_idle(agents.path("idle.db"))
-        time.sleep(IDLE_SECONDS)
+        time.sleep(tables.REST_SECONDS)
         note_memory(table, node, idle, "no jobs", rounds)
-        empty_mb = memory_of([node.network_process()])[1]
-        far_ms = now_ms() + 30 * 86400 * 1000
-        for first in range(0, JOB_COUNT, 1000):
-            names = [f"job-{i}" for i in range(first, first + 1000)]
-            node.run("apply", "-", *fleet.USER, stdin=job_file({name: far_ms for name in names}))
-            if first == 0:
-                time.sleep(IDLE_SECONDS)
-                note_memory(table, node, idle, "1,000 jobs", rounds)
-        node.kill()
-        node.start()
-        time.sleep(IDLE_SECONDS)
-        note_jobs(table, node, empty_mb)
+        node.run("apply", *tables.write_files(agents, 1000), *fleet.USER)
+        time.sleep(tables.REST_SECONDS)
+        note_memory(table, node, idle, "1,000 jobs", rounds)
         idle.stdin.close()
         idle.wait(10)
 
@@ -360,7 +342,7 @@ def measure_successor(table, rounds):
 
 PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "heap": measure_heap, "burst": measure_burst, "starts": measure_starts, "memory": measure_memory,
-         "successor": measure_successor}
+         "table": tables.measure, "idle": tables.measure_idle, "successor": measure_successor}
 
 
 def main():

@@ -2,7 +2,7 @@
 
 Both start the same command, which notes when it was due and when it began (bench_mark.c). What is missing there
 was not run. The CPU is that of the scheduler alone: what a command costs itself is in neither figure. Without Go
-only ours are measured, and that is said.
+only ours are measured, and that is said. How many are held is also compared with clustered Quartz (quartz.py).
 """
 import collections
 import json
@@ -14,6 +14,7 @@ import time
 
 import fleet
 import processes
+import quartz
 
 PEER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "peer")
 SETTLE_SECONDS = 4
@@ -88,14 +89,20 @@ def build_peer(table, build):
     return peer
 
 
-def highest_rate(run):
+def highest_rate(run, rates=RATES):
     """The most jobs of every second of which none was left out, and none before."""
     held = 0
-    for count in RATES:
+    for count in rates:
         if run(count).missing:
             break
         held = count
     return held
+
+
+def highest_rate_of_quartz(table, build, mark):
+    """None where it cannot be measured."""
+    peer = quartz.build_peer(table, build)
+    return peer and highest_rate(lambda count: quartz.run(peer, mark, count, observe), quartz.RATES)
 
 
 def median_ms(result):
@@ -118,4 +125,6 @@ def measure(table, rounds, build):
                 ("200 jobs of every second: late p50", few, median_ms, "ms", "<= 0.25"),
                 ("200 jobs of every second: CPU of a run", few, lambda result: result.cpu_us, "us", "")):
             table.add(name, *(result and value_of(result) for result in results), unit, goal)
-    table.add("jobs of every second, none left out", *pair(highest_rate), "", ">= 1.2")
+    ours, bare = pair(highest_rate)
+    table.add("jobs of every second, none left out", ours, bare, "", ">= 1.2")
+    table.add("  beside clustered Quartz on PostgreSQL", ours, highest_rate_of_quartz(table, build, mark), "", ">= 10")

@@ -1,0 +1,92 @@
+"""Large tables of jobs and large fleets at rest, on real agents: what a command takes, what a job and a node cost."""
+import os
+import time
+
+import control
+import fleet
+
+FILE_JOB_COUNT = 20000  # a file has a bound
+IDLE_NODE_COUNT = 60
+IDLE_SECONDS = 60
+REST_SECONDS = 22  # an agent gives memory back 5 s, and again 20 s, after the last thing it wrote
+
+
+def write_files(agents, count, first_command="true"):
+    """Jobs that are not due while they are measured. Returns the paths."""
+    paths = []
+    for first in range(0, count, FILE_JOB_COUNT):
+        paths.append(agents.path(f"jobs-{first}.yaml"))
+        with open(paths[-1], "w", encoding="ascii") as file:
+            file.write("katydid: 1\njobs:\n")
+            for number in range(first, min(count, first + FILE_JOB_COUNT)):
+                file.write(f"  job-{number}: {{every: 3000d, run: [{'true' if number else first_command}]}}\n")
+    return paths
+
+
+def seconds_of(action):
+    begun = time.monotonic()
+    action()
+    return time.monotonic() - begun
+
+
+def restart(node, count):
+    node.start(wait=False)
+    while control.count(node, "jobs") != count:
+        time.sleep(0.005)
+
+
+def proportional_bytes_of(pid):
+    with open(f"/proc/{pid}/smaps_rollup", encoding="ascii") as file:
+        return next(int(line.split()[1]) for line in file if line.startswith("Pss:")) * 1024
+
+
+def measure_table(table, count, goals):
+    agents = fleet.Fleet("tables")
+    try:
+        node = agents.first_node()
+        empty_bytes = proportional_bytes_of(node.network_process())
+        for what, command, goal in (("apply", "true", goals[0]), ("apply with one of them edited", "date", goals[1])):
+            paths = write_files(agents, count, command)
+            table.add(f"{count:,} jobs: {what}", seconds_of(lambda: node.run("apply", *paths, *fleet.USER)), None, "s", goal)
+            time.sleep(1 + count / 50000)  # they are taken, and their epochs stored
+        table.add(f"{count:,} jobs: jobs", seconds_of(lambda: node.run("jobs")), None, "s", goals[2])
+        node.stop()
+        table.add(f"{count:,} jobs: restart", seconds_of(lambda: restart(node, count)), None, "s", goals[3])
+        if goals[4]:
+            time.sleep(REST_SECONDS)
+            full_bytes = proportional_bytes_of(node.network_process())
+            table.add(f"{count:,} jobs: memory of one", (full_bytes - empty_bytes) / count, None, "B", goals[4])
+    finally:
+        agents.close()
+
+
+def measure(table, rounds):
+    for _ in range(rounds):
+        measure_table(table, 10000, ("<= 0.8 s", "<= 0.1 s", "<= 0.2 s", "<= 0.3 s", ""))
+    measure_table(table, 100000, ("<= 6 s", "", "", "", "<= 600 B"))
+
+
+def running_seconds_of(pid):
+    """Of all threads, in the scheduler's own count: an idle process does not reach a tick."""
+    total_ns = 0
+    for thread in os.listdir(f"/proc/{pid}/task"):
+        with open(f"/proc/{pid}/task/{thread}/schedstat", encoding="ascii") as file:
+            total_ns += int(file.read().split()[0])
+    return total_ns / 1e9
+
+
+def measure_idle(table, _rounds):
+    agents = fleet.Fleet("idle")
+    try:
+        first = agents.first_node("n1")
+        nodes = [first, *(agents.join(f"n{number}", first) for number in range(2, IDLE_NODE_COUNT + 1))]
+        pids = [pid for node in nodes for pid in (node.runner, node.network_process())]
+        time.sleep(IDLE_SECONDS)  # each says once more how right its clock is
+        used_s = sum(map(running_seconds_of, pids))
+        time.sleep(IDLE_SECONDS)
+        used_s = sum(map(running_seconds_of, pids)) - used_s
+        table.add(f"{len(nodes)} idle agents: CPU of one", 100 * used_s / IDLE_SECONDS / len(nodes), None, "%", "<= 0.02 %")
+        table.add(f"{len(nodes)} idle agents: PSS of one, both processes",
+                  sum(map(proportional_bytes_of, pids)) / len(nodes) / 2 ** 20, None, "MB", "<= 1.0 MB")
+    finally:
+        agents.close()
