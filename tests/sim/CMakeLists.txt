@@ -35,6 +35,9 @@ target_link_libraries(sim_seeds PRIVATE lives)
 add_test(NAME sim.seeds COMMAND sim_seeds --count 50 --seconds 60 --parallel 2)
 add_test(NAME sim.replay COMMAND sim_seeds --seed 1 --twice --count 5 --seconds 20)
 set_tests_properties(sim.seeds sim.replay PROPERTIES LABELS sim TIMEOUT 900) # some are long
+add_executable(sim_steps steps.c cheap.c)
+target_link_libraries(sim_steps PRIVATE sim)
+target_link_options(sim_steps PRIVATE ${cheap} LINKER:--wrap=core_step)
 
 # Mistakes planted in the core, linked over its functions: the simulator must find each.
 set(planted core_step envelope_verify_next table_add table_job_is_paused known_find due_next jobs_add_pending

@@ -271,3 +271,48 @@ bool story_all_see_all(struct sim *sim, void *context)
     }
     return true;
 }
+
+enum { TOGETHER_COUNT = 250, MANY_MAX = 10000 };
+
+static void define_together(struct sim_node *node, size_t first, size_t count)
+{
+    static char names[MANY_MAX][NAME_ROOM]; // the simulator borrows them
+    struct sim_record records[TOGETHER_COUNT];
+    struct bytes envelopes[TOGETHER_COUNT];
+    assert_true(first + count <= MANY_MAX);
+    for (size_t i = 0; i < count; i++) {
+        char *name = names[first + i];
+        snprintf(name, NAME_ROOM, "job-%zu", first + i);
+        const struct sim_job job = {.name = name, .every_ms = HOURS(24), .work = {"for=1000"}};
+        records[i] = sim_job_define(node->sim, &job);
+        envelopes[i] = buffer_view(&records[i].envelope);
+    }
+    const struct control_request request = {.kind = CONTROL_PUT, .records = envelopes, .record_count = count};
+    struct sim_answer *answer = sim_person_ask(node->sim, node, &request);
+    assert_string_equal(node->sim->failure, "");
+    assert_int_equal(answer->count, count);
+    sim_answer_free(answer);
+    for (size_t i = 0; i < count; i++)
+        buffer_deinit(&records[i].envelope);
+}
+
+void story_define_many(struct sim_node *node, size_t count)
+{
+    for (size_t first = 0; first < count; first += TOGETHER_COUNT)
+        define_together(node, first, MIN_OF(count - first, (size_t)TOGETHER_COUNT));
+}
+
+bool story_all_are_owned(struct sim *sim, void *count)
+{
+    size_t owned = 0, wanted = *(const size_t *)count;
+    for (size_t i = 0; i < sim->node_count; i++) {
+        if (!sim->nodes[i]->core)
+            continue;
+        const struct jobs *jobs = &sim->nodes[i]->core->jobs;
+        if (jobs->count != wanted)
+            return false;
+        for (size_t k = 0; k < jobs->count; k++)
+            owned += jobs->items[k]->tenure.role == TENURE_OWNER;
+    }
+    return owned == wanted;
+}

@@ -31,7 +31,8 @@ void story_end(struct sim *sim);
 
 // What people do; each must succeed. Records are durable at that node afterwards.
 void story_define(struct sim_node *node, const struct sim_job *job);
-void story_admit(struct sim_node *node, size_t number); // lets in who came late (sim_fleet_make_late)
+void story_define_many(struct sim_node *node, size_t count); // job-0, job-1 ..., each once a day
+void story_admit(struct sim_node *node, size_t number);      // lets in who came late (sim_fleet_make_late)
 struct hash story_pause(struct sim_node *node, const char *name);
 void story_resume(struct sim_node *node, const char *name);
 void story_delete(struct sim_node *node, const char *name);
@@ -71,6 +72,8 @@ bool story_outcomes_equal(struct sim *sim, const char *name);
 // How long until it is so; fails the test when that is longer than `within_ms`.
 uint64_t story_wait(struct sim *sim, bool (*is_so)(struct sim *sim, void *context), void *context,
                     uint64_t within_ms);
+// So many jobs (a size_t) are on every machine that is on, and owned by one of them.
+bool story_all_are_owned(struct sim *sim, void *count);
 bool story_all_see_all(struct sim *sim,
                        void *context); // every machine that is on counts all others that are on
 

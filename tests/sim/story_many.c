@@ -4,15 +4,10 @@
 #include "tests/sim/story.h"
 
 #include "gossip/gossip.h"
-#include "node/core/job/jobs.h"
 #include "node/core/state.h"
 #include "node/core/transport/sync.h"
 #include "proto/bytes.h"
-#include "proto/control.h"
 #include "proto/ids.h"
-#include "proto/name.h"
-
-#include <stdio.h>
 
 enum { LOOK_MS = 100 };
 
@@ -102,51 +97,13 @@ static void what_is_stale_costs_no_check(void **state)
     story_end(sim);
 }
 
-enum { JOB_COUNT = 2000, TOGETHER_COUNT = 250 };
-
-static bool is_everywhere(struct sim *sim, void *context)
-{
-    size_t owned = 0;
-    (void)context;
-    for (size_t i = 0; i < sim->node_count; i++) {
-        const struct jobs *jobs = &sim->nodes[i]->core->jobs;
-        if (jobs->count != JOB_COUNT)
-            return false;
-        for (size_t k = 0; k < jobs->count; k++)
-            owned += jobs->items[k]->tenure.role == TENURE_OWNER;
-    }
-    return owned == JOB_COUNT;
-}
-
-static void hand_over(struct sim_node *node, char (*names)[NAME_ROOM])
-{
-    struct sim_record records[TOGETHER_COUNT];
-    struct bytes envelopes[TOGETHER_COUNT];
-    for (size_t i = 0; i < TOGETHER_COUNT; i++) {
-        const struct sim_job job = {.name = names[i], .every_ms = HOURS(24), .work = {"for=1000"}};
-        records[i] = sim_job_define(node->sim, &job);
-        envelopes[i] = buffer_view(&records[i].envelope);
-    }
-    const struct control_request request = {
-        .kind = CONTROL_PUT, .records = envelopes, .record_count = TOGETHER_COUNT};
-    struct sim_answer *answer = sim_person_ask(node->sim, node, &request);
-    assert_string_equal(node->sim->failure, "");
-    assert_int_equal(answer->count, TOGETHER_COUNT);
-    sim_answer_free(answer);
-    for (size_t i = 0; i < TOGETHER_COUNT; i++)
-        buffer_deinit(&records[i].envelope);
-}
-
 static uint64_t spread_ms(uint64_t seed)
 {
-    static char names[JOB_COUNT][NAME_ROOM];
+    size_t count = 2000;
     struct sim *sim = story_begin(seed, 20, "2026-09-22 10:00:00");
     uint64_t began_ms = sim->now_ms;
-    for (size_t i = 0; i < JOB_COUNT; i++)
-        snprintf(names[i], sizeof names[i], "job-%zu", i);
-    for (size_t i = 0; i < JOB_COUNT; i += TOGETHER_COUNT)
-        hand_over(sim->nodes[0], &names[i]);
-    (void)wait_for(sim, is_everywhere, NULL);
+    story_define_many(sim->nodes[0], count);
+    (void)wait_for(sim, story_all_are_owned, &count);
     uint64_t took_ms = sim->now_ms - began_ms;
     print_message("each is known to all and owned by one after %llu ms\n", (unsigned long long)took_ms);
     story_end(sim);

@@ -1,0 +1,56 @@
+// steps.c - tools/sim --steps: how long the steps of the core take after a death in a large fleet.
+//
+//   sim_steps [NODES [JOBS]]      200 and 10,000: some minutes and some gigabytes
+//
+// A step is timed by the clock of the thread. Cryptography is the cheap one (cheap.c): each signature that a
+// step verifies would add 0.1 ms. The figures fail nothing.
+#include "tests/sim/story.h"
+
+#include "node/core/core.h"
+#include "node/io/clock.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { GOAL_NS = 5000000, WATCHED_MS = 30000 };
+
+static struct {
+    uint64_t count, long_count, longest_ns;
+} steps;
+
+void __real_core_step(struct core *core, const struct event *event);
+void __wrap_core_step(struct core *core, const struct event *event);
+
+void __wrap_core_step(struct core *core, const struct event *event)
+{
+    uint64_t begun_ns = clock_computed_ns();
+    __real_core_step(core, event);
+    uint64_t took_ns = clock_computed_ns() - begun_ns;
+    steps.count++;
+    steps.long_count += took_ns > GOAL_NS;
+    steps.longest_ns = MAX_OF(steps.longest_ns, took_ns);
+}
+
+static void wait_until_owned(struct sim *sim, size_t job_count)
+{
+    while (!sim->failure[0] && !story_all_are_owned(sim, &job_count))
+        sim_run(sim, SECONDS(1));
+}
+
+int main(int argc, char **argv)
+{
+    size_t node_count = argc > 1 ? strtoul(argv[1], NULL, 10) : 200;
+    size_t job_count = argc > 2 ? strtoul(argv[2], NULL, 10) : 10000;
+    struct sim *sim = story_begin(1, node_count, "2026-09-22 10:00:00");
+    story_define_many(sim->nodes[0], job_count);
+    wait_until_owned(sim, job_count);
+    sim_run(sim, WATCHED_MS);
+    steps.count = steps.long_count = steps.longest_ns = 0;
+    sim_node_power_cut(sim->nodes[node_count - 1]);
+    sim_run(sim, WATCHED_MS);
+    wait_until_owned(sim, job_count);
+    printf("%zu nodes, %zu jobs, after a death: %llu steps, the longest %.1f ms, %llu above %d ms\n%s",
+           node_count, job_count, (unsigned long long)steps.count, (double)steps.longest_ns / 1e6,
+           (unsigned long long)steps.long_count, GOAL_NS / 1000000, sim->failure);
+    return sim->failure[0] != 0;
+}
