@@ -200,10 +200,47 @@ static void what_ran_by_a_clock_that_is_ahead_does_not_run_again(void **state)
     }
 }
 
+// The longest time for which one of the jobs, having had an owner, has none.
+static uint64_t longest_without_owner_ms(struct sim *sim, const char *const *names, size_t count)
+{
+    uint64_t owned_ms[8] = {0}, longest_ms = 0;
+    assert_true(count <= COUNT_OF(owned_ms));
+    for (uint64_t until_ms = sim->now_ms + SECONDS(12); sim->now_ms < until_ms; sim_run(sim, 50))
+        for (size_t i = 0; i < count; i++)
+            if (story_owner_count(sim, names[i]))
+                owned_ms[i] = sim->now_ms;
+            else if (owned_ms[i])
+                longest_ms = MAX_OF(longest_ms, sim->now_ms - owned_ms[i]);
+    return longest_ms;
+}
+
+// To a node that has just started nobody is a newcomer: the other is named at once. But that one waits.
+static void who_has_just_started_keeps_its_jobs_until_a_newcomer_takes_them(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"a", "b", "c", "d", "e", "f"};
+    for (uint64_t later_ms = 100; later_ms <= 6000; later_ms += 300) {
+        struct sim *sim = sim_new(later_ms, 2, story_time("2026-09-22 10:00:00"));
+        sim_fleet_make_late(sim->fleet, 1);
+        sim_node_switch_on(sim->nodes[0]);
+        sim_run(sim, SECONDS(2));
+        for (size_t i = 0; i < COUNT_OF(names); i++)
+            story_define(sim->nodes[0], &(struct sim_job){.name = names[i], .every_ms = SECONDS(2)});
+        sim_run(sim, later_ms);
+        story_admit(sim->nodes[0], 1);
+        sim_node_switch_on(sim->nodes[1]);
+        assert_in_range(longest_without_owner_ms(sim, names, COUNT_OF(names)), 0, 500);
+        for (size_t i = 0; i < COUNT_OF(names); i++)
+            assert_int_equal(story_count(sim->nodes[0], names[i], LEDGER_MISSED), 0);
+        story_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_returns_as_it_is_counted_dead_doubles_nothing),
+        cmocka_unit_test(who_has_just_started_keeps_its_jobs_until_a_newcomer_takes_them),
         cmocka_unit_test(what_was_told_to_run_and_never_began_is_not_waited_for),
         cmocka_unit_test(a_record_about_many_jobs_is_handed_over_for_each),
         cmocka_unit_test(a_thousand_quiet_jobs_move_in_few_messages),

@@ -66,6 +66,16 @@ static bool must_wait(struct takeovers *takeovers, const struct job *job)
     return true;
 }
 
+// This node let go of the job only to take it anew, and who is named has just come and waits. Mostly such a
+// one is not named yet, but to a node that has just come itself nobody is a newcomer (job/owner_view.c).
+static bool stands_in(const struct takeovers *takeovers, const struct job *job, const struct node_id *named)
+{
+    if (job->anew != TAKEOVER_ANEW_RETURN || !fleet_takes_work(takeovers->fleet))
+        return false;
+    const struct members_node *member = gossip_find(takeovers->fleet->gossip, named);
+    return member && takeovers->self->now_ms < member->heard_since_ms + fleet_returning_ms(takeovers->fleet);
+}
+
 // Works out whose the job is, and does what follows from it.
 static void follow(struct takeovers *takeovers, struct job *job)
 {
@@ -82,7 +92,7 @@ static void follow(struct takeovers *takeovers, struct job *job)
     stall_follow(takeovers->schedule, job); // as long as this node is the one to settle what passed
     bool is_first = rank.count && node_id_equal(&rank.nodes[0], &takeovers->self->id);
     job->settles = is_first && rank.nobody_eligible && fleet_is_settled(takeovers->fleet);
-    is_first = is_first && !rank.nobody_eligible;
+    is_first = !rank.nobody_eligible && (is_first || stands_in(takeovers, job, &rank.nodes[0]));
     if (is_first && job->tenure.role == TENURE_NOT_MINE && !job->retry_ms &&
         fleet_is_settled(takeovers->fleet) && !must_wait(takeovers, job))
         takeover_start(takeovers, job);
