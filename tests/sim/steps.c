@@ -1,6 +1,6 @@
 // steps.c - tools/sim --steps: how long the steps of the core take after a death in a large fleet.
 //
-//   sim_steps [NODES [JOBS]]      200 and 10,000: some minutes and some gigabytes
+//   sim_steps [NODES [JOBS]]      200 and 10,000, which take long; 20 and 2,000 take seconds
 //
 // A step is timed by the clock of the thread. Cryptography is the cheap one (cheap.c): each signature that a
 // step verifies would add 0.1 ms. The figures fail nothing.
