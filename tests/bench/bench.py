@@ -225,18 +225,6 @@ def measure_starts(table, rounds):
 
 # ---- memory ----
 
-def memory_of(pids):
-    """(RSS, PSS) of the processes together, in MB."""
-    sums = {"Rss": 0, "Pss": 0}
-    for pid in pids:
-        with open(f"/proc/{pid}/smaps_rollup", encoding="ascii") as file:
-            for line in file:
-                name, _, value = line.partition(":")
-                if name in sums:
-                    sums[name] += int(value.split()[0])
-    return sums["Rss"] / 1024, sums["Pss"] / 1024
-
-
 def start_idle(path):
     command = [os.path.join(BUILD, "tests", "bench", "bench_idle"), path]
     process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -248,10 +236,10 @@ def start_idle(path):
 def note_memory(table, node, idle, what, rounds):
     for _ in range(rounds):
         time.sleep(0.3)
-        bare = memory_of([idle.pid])
+        bare = tables.memory_of([idle.pid])
         for (name, part) in (("both processes", (node.runner, node.network_process())),
                              ("network process", (node.network_process(),)), ("runner", (node.runner,))):
-            ours = memory_of(part)
+            ours = tables.memory_of(part)
             table.add(f"RSS idle, {what}, {name}", ours[0], bare[0], "MB", "<= 3" if name[0] == "b" else "")
             table.add(f"PSS idle, {what}, {name}", ours[1], bare[1], "MB", "<= 3" if name[0] == "b" else "")
 

@@ -35,16 +35,23 @@ def restart(node, count):
         time.sleep(0.005)
 
 
-def proportional_bytes_of(pid):
-    with open(f"/proc/{pid}/smaps_rollup", encoding="ascii") as file:
-        return next(int(line.split()[1]) for line in file if line.startswith("Pss:")) * 1024
+def memory_of(pids):
+    """(RSS, PSS) of the processes together, in MB."""
+    sums = {"Rss": 0, "Pss": 0}
+    for pid in pids:
+        with open(f"/proc/{pid}/smaps_rollup", encoding="ascii") as file:
+            for line in file:
+                name, _, value = line.partition(":")
+                if name in sums:
+                    sums[name] += int(value.split()[0])
+    return sums["Rss"] / 1024, sums["Pss"] / 1024
 
 
 def measure_table(table, count, goals):
     agents = fleet.Fleet("tables")
     try:
         node = agents.first_node()
-        empty_bytes = proportional_bytes_of(node.network_process())
+        empty_mb = memory_of([node.network_process()])[1]
         for what, command, goal in (("apply", "true", goals[0]), ("apply with one of them edited", "date", goals[1])):
             paths = write_files(agents, count, command)
             table.add(f"{count:,} jobs: {what}", seconds_of(lambda: node.run("apply", *paths, *fleet.USER)), None, "s", goal)
@@ -54,8 +61,8 @@ def measure_table(table, count, goals):
         table.add(f"{count:,} jobs: restart", seconds_of(lambda: restart(node, count)), None, "s", goals[3])
         if goals[4]:
             time.sleep(REST_SECONDS)
-            full_bytes = proportional_bytes_of(node.network_process())
-            table.add(f"{count:,} jobs: memory of one", (full_bytes - empty_bytes) / count, None, "B", goals[4])
+            full_mb = memory_of([node.network_process()])[1]
+            table.add(f"{count:,} jobs: memory of one", (full_mb - empty_mb) * 2 ** 20 / count, None, "B", goals[4])
     finally:
         agents.close()
 
@@ -87,6 +94,6 @@ def measure_idle(table, _rounds):
         used_s = sum(map(running_seconds_of, pids)) - used_s
         table.add(f"{len(nodes)} idle agents: CPU of one", 100 * used_s / IDLE_SECONDS / len(nodes), None, "%", "<= 0.02 %")
         table.add(f"{len(nodes)} idle agents: PSS of one, both processes",
-                  sum(map(proportional_bytes_of, pids)) / len(nodes) / 2 ** 20, None, "MB", "<= 1.0 MB")
+                  memory_of(pids)[1] / len(nodes), None, "MB", "<= 1.0 MB")
     finally:
         agents.close()
