@@ -225,8 +225,8 @@ static void a_failed_replacement_changes_nothing(void **state)
     open_log(*state, &log, &seen);
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &limit), 0);
     signal(SIGXFSZ, SIG_IGN);
-    assert_int_equal(setrlimit(RLIMIT_FSIZE, &(struct rlimit){20, limit.rlim_max}),
-                     0); // within the first entry
+    const struct rlimit within_first_entry = {20, limit.rlim_max};
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &within_first_entry), 0);
     int outcome = applog_replace(&log, write_kept, NULL);
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &limit), 0);
     assert_int_equal(outcome, -EFBIG);
