@@ -113,8 +113,8 @@ struct definition {
     struct hash edited_from;    // record id of the version edited; zero for the first
     const struct hash *settles; // record ids of conflicting versions that were seen, and lost on purpose
     size_t settle_count;
-    uint64_t schedule_version;
-    uint64_t since; // stamp: the schedule version yields only due times after it
+    uint64_t schedule_version; // 1 in a new life, and one more with each change of when it is due
+    uint64_t since;            // stamp: the schedule version yields only due times after it
     uint64_t authority_number;
     const char *const *needs;
     size_t need_count;

@@ -239,7 +239,7 @@ struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
     definition.version = ++name->version;
     if (is_new_schedule) {
         name->schedule = schedule;
-        name->schedule_version = definition.version;
+        name->schedule_version = is_new ? 1 : name->schedule_version + 1;
         name->since = definition.stamp;
         begin_version(sim, name);
     }

@@ -80,7 +80,7 @@ void sim_liar_claim(struct sim_node *liar, const struct sim_node *to, const stru
     made.executor = liar->identity->id;
     made.executor_generation = liar->generation;
     made.run = run_of(liar, &made.occurrence, made.attempt);
-    made.at_ms = sim_node_wall_ms(liar);
+    made.at_ms = claim->at_ms ? claim->at_ms : sim_node_wall_ms(liar);
     if (node_id_is_zero(&made.epoch.node))
         made.epoch.node = liar->identity->id;
     memset(&made.definition, 1, sizeof made.definition);

@@ -15,7 +15,7 @@ void sim_liar_say(struct sim_node *liar, const struct sim_node *to, enum message
 // "I take this job": `life` and `number` as it likes.
 void sim_liar_take(struct sim_node *liar, const struct sim_node *to, const char *job, uint64_t life,
                    uint64_t number);
-// Ledger records, with one item each. What is zero in run, executor and definition is filled in.
+// Ledger records, with one item each. What is zero in run, executor, definition and time is filled in.
 void sim_liar_claim(struct sim_node *liar, const struct sim_node *to, const struct ledger_claim *claim);
 void sim_liar_result(struct sim_node *liar, const struct sim_node *to, const struct ledger_result *result);
 void sim_liar_verdict(struct sim_node *liar, const struct sim_node *to, const struct ledger_verdict *verdict);

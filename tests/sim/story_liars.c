@@ -330,6 +330,25 @@ static void what_a_liar_claims_has_an_outcome_when_its_schedule_is_over(void **s
     story_end(scene.sim);
 }
 
+// Seed 1170000511. The owner claims it again, and a start that is caught up counts from the first claim.
+static void a_claim_dated_years_ahead_puts_off_no_start(void **state)
+{
+    (void)state;
+    struct scene scene = begin(1);
+    story_until(scene.sim, "2026-09-22 10:00:41");
+    int64_t now_ms = sim_wall_ms(scene.sim);
+    const struct ledger_claim claim = {
+        .occurrence = sim_liar_due(scene.owner, JOB, now_ms - now_ms % PERIOD_MS + PERIOD_MS),
+        .epoch = jobs_find(&scene.owner->core->jobs, JOB)->tenure.epoch,
+        .at_ms = now_ms + 31 * (int64_t)YEAR};
+    sim_liar_claim(scene.owner, scene.heir, &claim);
+    sim_run(scene.sim, 100);
+    sim_node_power_cut(scene.owner);
+    sim_run(scene.sim, MINUTES(1));
+    assert_int_equal(story_count(scene.heir, "tick", LEDGER_OPEN), 0);
+    story_end(scene.sim);
+}
+
 static size_t claimed_by_liar(const struct scene *scene)
 {
     const struct job *job = jobs_find(&scene->heir->core->jobs, "main/second");
@@ -341,13 +360,14 @@ static size_t claimed_by_liar(const struct scene *scene)
 static void what_a_liar_claims_has_an_outcome_when_its_job_is_deleted(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < NODES; i++) {
+    for (size_t i = 0; i < 2 * NODES; i++) { // each node, the second time with a clock far ahead
         struct scene scene = begin(1);
         int64_t now_ms = sim_wall_ms(scene.sim);
-        struct sim_node *liar = scene.sim->nodes[i];
+        struct sim_node *liar = scene.sim->nodes[i % NODES];
         const struct ledger_claim claim = {
             .occurrence = sim_liar_due(liar, JOB, now_ms - now_ms % PERIOD_MS + 3 * PERIOD_MS),
-            .epoch.number = 100};
+            .epoch.number = 100,
+            .at_ms = i < NODES ? now_ms : now_ms + 31 * (int64_t)YEAR};
         for (size_t k = 0; k < NODES; k++)
             sim_liar_claim(liar, scene.sim->nodes[k], &claim);
         sim_run(scene.sim, SECONDS(1));
@@ -572,6 +592,7 @@ int main(void)
         cmocka_unit_test(what_a_liar_claims_skips_no_due_time),
         cmocka_unit_test(what_a_liar_claims_has_an_outcome_when_its_schedule_is_over),
         cmocka_unit_test(what_a_liar_claims_has_an_outcome_when_its_job_is_deleted),
+        cmocka_unit_test(a_claim_dated_years_ahead_puts_off_no_start),
         cmocka_unit_test(a_flood_of_claims_costs_its_keepers_little),
         cmocka_unit_test(a_flood_of_records_takes_little_room),
         cmocka_unit_test(jobs_that_nobody_signed_are_not_remembered),

@@ -52,7 +52,6 @@ static void a_disk_put_back_goes_on_as_the_same_machine(void **state)
     }
 }
 
-// The first `old` of four nodes get disks back of before the others came, and all move or not.
 // The others tell it of a claim it knows nothing of, by a schedule that is over.
 static void what_a_disk_put_back_had_claimed_is_closed(void **state)
 {
@@ -80,6 +79,65 @@ static void what_a_disk_put_back_had_claimed_is_closed(void **state)
     story_end(sim);
 }
 
+// Seed 1170000493. Definitions that were replaced are told to nobody, and who keeps no records of the job is
+// not told of its own claims.
+static void what_a_disk_put_back_had_claimed_by_a_schedule_it_never_hears_of_is_closed(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 18; seed++) {
+        struct sim_job each = {
+            .name = "each", .every_ms = SECONDS(20), .spread = DEFINITION_SPREAD_ALL, .work = {"for=300"}};
+        struct sim *sim = story_begin(seed / 3, 6, "2026-09-22 10:00:00");
+        struct sim_node *node = sim->nodes[1 + seed % 5];
+        story_define(sim->nodes[0], &each);
+        sim_run(sim, SECONDS(5));
+        if (seed % 3) // else it is the same life, edited twice
+            story_delete(sim->nodes[0], "each");
+        sim_run(sim, SECONDS(25));
+        sim_disk_save(&node->disk);
+        each.every_ms = SECONDS(25);
+        story_define(sim->nodes[0], &each);
+        sim_run(sim, SECONDS(30));
+        while (!jobs_find(&node->core->jobs, "main/each")->pending_count)
+            sim_run(sim, 100);
+        sim_run(sim, 500);
+        sim_node_power_cut(node);
+        sim_disk_restore(&node->disk);
+        sim_run(sim, SECONDS(5));
+        each.every_ms = SECONDS(30);
+        if (seed % 3 == 2)
+            story_delete(sim->nodes[0], "each");
+        story_define(sim->nodes[0], &each);
+        story_until(sim, "2026-09-22 10:02:05"); // nothing is due by the schedule of its disk as it comes up
+        sim_node_switch_on(node);
+        sim_run(sim, MINUTES(4));
+        assert_int_equal(story_count(node, "each", LEDGER_OPEN), 0);
+        story_end(sim);
+    }
+}
+
+static void who_was_away_for_two_edits_misses_nothing_that_was_never_due(void **state)
+{
+    (void)state;
+    struct sim_job each = {
+        .name = "each", .every_ms = SECONDS(20), .spread = DEFINITION_SPREAD_ALL, .work = {"for=300"}};
+    struct sim *sim = story_begin(1, 3, "2026-09-22 10:00:00");
+    story_define(sim->nodes[0], &each);
+    story_until(sim, "2026-09-22 10:00:25");
+    sim_node_power_cut(sim->nodes[1]);
+    story_until(sim, "2026-09-22 10:01:05");
+    each.every_ms = HOURS(1);
+    story_define(sim->nodes[0], &each);
+    sim_run(sim, MINUTES(5));
+    each.every_ms = HOURS(2);
+    story_define(sim->nodes[0], &each);
+    sim_run(sim, MINUTES(1));
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(story_count(sim->nodes[1], "each", LEDGER_MISSED), 2);
+    story_end(sim);
+}
+
 // It begins a run for the last due time that its disk tells of nothing, unless the others tell it in time.
 static void a_disk_put_back_repeats_nothing_that_others_know(void **state)
 {
@@ -104,6 +162,7 @@ static void a_disk_put_back_repeats_nothing_that_others_know(void **state)
     }
 }
 
+// The first `old` of four nodes get disks back of before the others came, and all move or not.
 static void put_back(uint64_t seed, size_t old, bool moves)
 {
     struct sim *sim = sim_new(seed, 4, story_time("2026-09-22 10:00:00"));
@@ -506,6 +565,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_disk_put_back_goes_on_as_the_same_machine),
         cmocka_unit_test(what_a_disk_put_back_had_claimed_is_closed),
+        cmocka_unit_test(who_was_away_for_two_edits_misses_nothing_that_was_never_due),
+        cmocka_unit_test(what_a_disk_put_back_had_claimed_by_a_schedule_it_never_hears_of_is_closed),
         cmocka_unit_test(a_disk_put_back_repeats_nothing_that_others_know),
         cmocka_unit_test(a_disk_of_before_the_others_came_is_no_way_out_of_the_fleet),
         cmocka_unit_test(of_a_machine_that_lives_twice_the_older_goes_on),

@@ -278,12 +278,15 @@ static void an_own_claim_of_a_life_that_is_unknown_here_is_closed(void **state)
     support_room_take(room, support_delete(&room->paper, &room->paper.alice, "backup", 4, OVER * MINUTE_MS));
     follow();
     struct answer *answer = look();
-    past_answered(&room->intake, answer);
+    assert_false(answer->local);
     history_row(&answer->gather, &claim, &room->self.id);
     past_answered(&room->intake, answer);
     is_verdict(0, LEDGER_LOST, 20, 20); // it may have run
     assert_int_equal(room->ledger.writer.verdicts[0].occurrence.life, 3);
-    is_settled(1);
+    answer = look(); // the life that it knew
+    past_answered(&room->intake, answer);
+    past_answered(&room->intake, answer);
+    is_settled(0);
 }
 
 int main(void)

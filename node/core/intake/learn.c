@@ -200,6 +200,13 @@ static void raise_cursor(const struct intake *intake, struct job *job, const str
         slot->decided_ms = MAX_OF(slot->decided_ms, decided_ms);
 }
 
+// What a clock far ahead has dated was written by now at the latest: starts and retries count from it.
+static void correct_times(const struct intake *intake, struct job *job, int64_t written_ms)
+{
+    if (written_ms > intake->self->wall_ms + CLOCK_FAR_MS && clock_is_known(intake->self))
+        known_correct(&job->known, intake->self->wall_ms);
+}
+
 // An owner claims due times one after the other, but for those that it finds claimed already.
 static bool is_in_turn(const struct event_row *row)
 {
@@ -222,6 +229,7 @@ static void claim(struct intake *intake, struct job *job, const struct event_row
     takeover_heard(intake->takeovers, job, &claim.epoch);
     claim.count = claimed_count(intake, job, &claim, &row->signer);
     known_claim(&job->known, &claim, &row->signer);
+    correct_times(intake, job, claim.at_ms);
     if (!intake->self->is_ready || ledger_epoch_compare(&claim.epoch, &job->tenure.promised) == 0)
         raise_cursor(intake, job, &claim.occurrence, row_last_due_ms(row), is_for_all);
 }
@@ -241,9 +249,7 @@ static void result(struct intake *intake, struct job *job, const struct event_ro
         !has_room(intake, job, &row->signer, MAX_OF(result->count, 1u)))
         return;
     known_result(&job->known, result, &row->signer);
-    if (ledger_result_ended_ms(result, 0) > intake->self->wall_ms + CLOCK_FAR_MS &&
-        clock_is_known(intake->self))
-        known_correct(&job->known, intake->self->wall_ms);
+    correct_times(intake, job, ledger_result_ended_ms(result, 0));
     jobs_note_last(&job->last, result->status,
                    result->occurrence.due_ms ? result->occurrence.due_ms : result->started_ms);
     // Where a disk did not keep the claims, a run that its runner remembers stands alone, whoever tells of
@@ -259,6 +265,7 @@ static void verdict(struct intake *intake, struct job *job, const struct event_r
     if (row_last_due_ms(row) > passed_ms(intake, job, &row->signer))
         return;
     known_verdict(&job->known, verdict);
+    correct_times(intake, job, verdict->at_ms);
     jobs_note_last(&job->last, verdict->status, verdict->last_due_ms ? verdict->last_due_ms : verdict->at_ms);
     const struct ledger_occurrence *of = &verdict->occurrence;
     struct jobs_slot *slot = slot_of(job, of);

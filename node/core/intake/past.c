@@ -120,7 +120,7 @@ static bool is_done(const struct past_view *view)
 
 static void ask(struct intake *intake, struct answer *answer, const struct past_item *item)
 {
-    int64_t since_ms = item->until_ms - PAST_OPEN_MS;
+    int64_t since_ms = item->life == PAST_UNHEARD ? item->since_ms : item->until_ms - PAST_OPEN_MS;
     for (size_t i = 0; i < item->trigger_count; i++)
         since_ms = MIN_OF(since_ms, item->decided_ms[i]);
     struct effect_query query = {.kind = EFFECT_QUERY_DUE,
@@ -131,10 +131,11 @@ static void ask(struct intake *intake, struct answer *answer, const struct past_
     ask_fleet(intake, answer, &query);
 }
 
-// This disk alone first: nearly always it has nothing to add.
+// This disk alone first, unless it is about what the disk has forgotten: nearly always it has nothing to add.
 static void begin(struct intake *intake, const struct past_item *item)
 {
-    const struct control_request request = {.kind = CONTROL_RUNS, .job = item->job, .run = "", .local = true};
+    const struct control_request request = {
+        .kind = CONTROL_RUNS, .job = item->job, .run = "", .local = item->life != PAST_UNHEARD};
     intake->past.ask = *item;
     intake->past.client = UINT64_MAX;
     ask(intake, answer_new(intake->answers, intake->past.client, &request), item);
@@ -143,8 +144,13 @@ static void begin(struct intake *intake, const struct past_item *item)
 static void look(struct intake *intake, struct past_item *item)
 {
     struct past_view view;
-    int outcome = view_init(&view, intake, item);
     item->look_ms = intake->self->now_ms + PAST_AGAIN_MS;
+    if (item->life == PAST_UNHEARD) {
+        if (fleet_is_settled(intake->fleet))
+            begin(intake, item);
+        return;
+    }
+    int outcome = view_init(&view, intake, item);
     if (outcome == VIEW_GONE || (!outcome && is_done(&view)))
         past_remove(&intake->past, item);
     else if (!outcome && is_first(intake, &view))
@@ -227,22 +233,11 @@ static bool is_nobodys(const struct intake *intake, const struct past_item *item
            !known_find(&job->known, &due->key);
 }
 
-// A disk that was put back has forgotten the lives that came and went since; only this node closes its claims
-// of them.
-static bool is_of_forgotten_life(const struct intake *intake, const struct past_item *item,
-                                 const struct history_due *due)
-{
-    const struct table_job *row = item->is_end_unheard ? jobs_row(intake->jobs, item->job) : NULL;
-    return row && due->life > item->life && due->life < row->life &&
-           node_id_equal(&due->key.target, &intake->self->id);
-}
-
 // With a life all claims of it end, those of the schedules it had before among them.
 static bool is_to_close(const struct intake *intake, const struct past_item *item,
                         const struct history_due *due)
 {
-    bool is_of_life = past_concerns(intake, &due->key.target) &&
-                      (due->life == item->life || is_of_forgotten_life(intake, item, due)) &&
+    bool is_of_life = past_concerns(intake, &due->key.target) && due->life == item->life &&
                       strcmp(due->job, item->job) == 0;
     return item->is_deleted ? is_of_life : is_nobodys(intake, item, due);
 }
@@ -266,6 +261,16 @@ static bool waits(const struct intake *intake, const struct history_due *due)
     return false;
 }
 
+// A claim that is dated far ahead would stay so until then.
+static bool is_fresh(const struct intake *intake, const struct history_due *due,
+                     const struct history_run *run)
+{
+    int64_t now_ms = intake->self->wall_ms, since_ms = due->key.due_ms;
+    if (run->claimed_ms <= now_ms + CLOCK_FAR_MS)
+        since_ms = MAX_OF(history_time_ms(due), run->claimed_ms);
+    return now_ms < since_ms + PAST_GRACE_MS;
+}
+
 // What became of a due time that was claimed and has neither result nor verdict.
 static enum fate fate_of(const struct intake *intake, const struct answer *answer,
                          const struct history_due *due)
@@ -276,11 +281,9 @@ static enum fate fate_of(const struct intake *intake, const struct answer *answe
     for (size_t i = 0; i < due->run_count; i++) {
         const struct history_run *run = &due->runs[i];
         bool is_gone = fleet_is_gone(intake->fleet, &run->executor);
-        bool is_fresh = intake->self->wall_ms < MAX_OF(history_time_ms(due), run->claimed_ms) + PAST_GRACE_MS;
-        if (lives(intake, answer, run) || waits(intake, due) || (!is_gone && is_fresh))
+        if (lives(intake, answer, run) || waits(intake, due) || (!is_gone && is_fresh(intake, due, run)))
             return FATE_GOES_ON;
-        bool is_forgotten = is_of_forgotten_life(intake, &intake->past.ask, due);
-        if ((is_gone || is_forgotten) && history_time_ms(due) <= intake->self->wall_ms)
+        if (is_gone && history_time_ms(due) <= intake->self->wall_ms)
             fate = FATE_LOST;
     }
     return fate;
@@ -292,6 +295,7 @@ static void write_verdict(struct intake *intake, const struct past_view *view,
     struct job *job = jobs_find(intake->jobs, view->job.name), stand_in = view->job;
     ledger_writer_note_verdict(job && job->life == view->job.life ? job : &stand_in, verdict);
     ledger_writer_write_verdict(intake->ledger, verdict);
+    known_deinit(&stand_in.known);
 }
 
 static void close_claim(struct intake *intake, const struct past_view *view, const struct history_due *due,
@@ -308,6 +312,23 @@ static void close_claim(struct intake *intake, const struct past_view *view, con
                                            .reason = reason,
                                            .at_ms = intake->self->wall_ms};
     write_verdict(intake, view, &verdict);
+}
+
+// Only this node closes its own claims, and what its disk has forgotten may have run.
+static void close_unheard(struct intake *intake, const struct answer *answer)
+{
+    const struct job *job = jobs_find(intake->jobs, answer->job);
+    for (size_t i = 0; i < answer->gather.count; i++) {
+        const struct history_due *due = &answer->gather.items[i];
+        if (!node_id_equal(&due->key.target, &intake->self->id) || history_status(due) != LEDGER_OPEN ||
+            !due->run_count || past_is_heard(intake, due->job, due->life, &due->key) ||
+            (job && job->life == due->life && known_find(&job->known, &due->key)) ||
+            lives(intake, answer, &due->runs[due->run_count - 1]))
+            continue;
+        const struct past_view view = {.job = {.name = due->job, .life = due->life}};
+        close_claim(intake, &view, due,
+                    history_time_ms(due) <= intake->self->wall_ms ? FATE_LOST : FATE_GIVEN_UP);
+    }
 }
 
 // False: some run of it still goes on.
@@ -425,7 +446,10 @@ void past_answered(struct intake *intake, struct answer *answer)
     struct past_item *item = past_find(&intake->past, asked->job, asked->life, asked->schedule_version);
     struct past_view view = {0};
     bool goes_on = false;
-    if (item && view_init(&view, intake, item) == 0) {
+    if (item && item->life == PAST_UNHEARD) {
+        close_unheard(intake, answer);
+        past_remove(&intake->past, item);
+    } else if (item && view_init(&view, intake, item) == 0) {
         history_sort(&answer->gather);
         learn_gathered(intake, &view, answer);
         goes_on = needs_others(intake, &view, answer);

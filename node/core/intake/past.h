@@ -7,8 +7,11 @@
 // lies between there and its end was missed, and claims that nobody carries out any more are closed. A cursor
 // at the very end of the schedule says that all this was done.
 //
-// Who was away while a job was deleted twice hears of the last time only (crdt/table_job.h). What such a node
-// had to run for itself was due for as long as others tell of theirs.
+// Who was away while a job was deleted or edited twice hears of the last time only (crdt/table_job.h). The
+// schedule it knew was in force for as long as others tell of its due times.
+//
+// Definitions that were replaced are told to nobody. A node that finds one missing was away, or its disk was
+// put back: it asks the others once whether it had claimed something by a schedule that it knows nothing of.
 //
 // Nothing of a schedule that is over is ever started: the runner would refuse it.
 #ifndef NODE_CORE_INTAKE_PAST_H
@@ -22,6 +25,7 @@ struct answer;
 struct event_row;
 struct intake;
 struct job;
+struct known_key;
 struct table_job;
 
 enum {
@@ -32,6 +36,7 @@ enum {
     PAST_LOOK_COUNT = 20,   // schedules looked at in one second
     PAST_OPEN_MS = 7200000, // claims of so long before the end may be open
     PAST_GRACE_MS = 180000, // a claim of a living node that does not run, nor is held, by then was given up
+    PAST_UNHEARD = 0,       // as the life of an item: all schedules of the job that this node never heard of
 };
 
 struct past_item { // one schedule version of one life of a job
@@ -70,6 +75,8 @@ void past_answered(struct intake *intake, struct answer *answer);
 // For past.c and past_note.c.
 struct past_item *past_find(struct past *past, const char *job, uint64_t life, uint64_t version);
 void past_remove(struct past *past, struct past_item *item);
+// Does the table have the definition that this was due by?
+bool past_is_heard(const struct intake *intake, const char *job, uint64_t life, const struct known_key *key);
 // Are due times of this target for any node, or for this one?
 bool past_concerns(const struct intake *intake, const struct node_id *target);
 // The same, and are they of the kind that the schedule had: one for each node, or for any?

@@ -1,11 +1,16 @@
 #include "node/core/intake/past.h"
 
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
 #include "crdt/stamp.h"
+#include "crdt/table.h"
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
 #include "node/core/event.h"
 #include "node/core/intake/intake.h"
 #include "node/core/job/jobs.h"
+#include "node/core/ledger/known.h"
+#include "node/core/ledger/occurrence.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
 #include "proto/arena.h"
@@ -87,8 +92,10 @@ static void note(struct intake *intake, const struct past_item *shape, const str
     bool is_present =
         job && job->row && job->life == item.life && job->schedule_version == item.schedule_version;
     struct past_item *there = past_find(&intake->past, item.job, item.life, item.schedule_version);
-    if (there)
+    if (there) {
         there->until_ms = item.until_ms;
+        there->is_end_unheard = item.is_end_unheard;
+    }
     if (there || item.until_ms < clock_old_ms(intake->self) - PAST_DAYS * DAY_MS)
         return;
     for (size_t i = 0; i < item.trigger_count; i++) {
@@ -101,6 +108,54 @@ static void note(struct intake *intake, const struct past_item *shape, const str
     insert(&intake->past, &item);
 }
 
+enum { ANY_VERSION = 0 };
+
+static bool has_definition(const struct table_job *row, uint64_t life, uint64_t version)
+{
+    bool has = false;
+    for (const struct table_record *record = NULL; !has && (record = table_job_next_record(row, record));) {
+        struct arena arena = {0};
+        struct definition definition;
+        if (record->kind != TABLE_RECORD_DEFINITION || record->life != life)
+            continue;
+        table_record_definition(record, &arena, &definition);
+        has = version == ANY_VERSION || definition.schedule_version == version;
+        arena_deinit(&arena);
+    }
+    return has;
+}
+
+bool past_is_heard(const struct intake *intake, const char *job, uint64_t life, const struct known_key *key)
+{
+    const struct table_job *row = jobs_row(intake->jobs, job);
+    return row &&
+           has_definition(row, life, key->trigger == OCCURRENCE_ORDER ? ANY_VERSION : key->schedule_version);
+}
+
+// The row has come to a new schedule, or to its end, and the definition before that is not here.
+static bool has_gap(struct intake *intake, struct table_job *row, const struct job *job)
+{
+    uint64_t version = row->active ? table_definition(&intake->self->table, row)->schedule_version : 0;
+    if (job && job->row && job->life == row->life && job->schedule_version == version)
+        return false;
+    if (version > 1)
+        return !has_definition(row, row->life, version - 1);
+    uint64_t back = row->life % 2 ? 2 : 1; // odd lives exist
+    return row->life > back && !has_definition(row, row->life - back, ANY_VERSION);
+}
+
+// Who joined after the last change has forgotten nothing.
+static void note_unheard(struct intake *intake, const struct table_job *row, const char *name)
+{
+    const struct directory_node *self = directory_find(&intake->self->directory, &intake->self->id);
+    struct past_item item = {.life = PAST_UNHEARD, .since_ms = self ? self->admitted_ms : 0};
+    snprintf(item.job, sizeof item.job, "%s", name);
+    for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
+        item.until_ms = MAX_OF(item.until_ms, stamp_wall_ms(record->stamp));
+    if (item.until_ms > item.since_ms)
+        note(intake, &item, NULL);
+}
+
 // Records come highest first: of those with one schedule version the first counts, and what lies above it
 // ended it.
 void past_follow(struct intake *intake, struct table_job *row, const struct job *job)
@@ -110,6 +165,8 @@ void past_follow(struct intake *intake, struct table_job *row, const struct job 
     int64_t until_ms = INT64_MAX;
     struct past_item item = {0};
     name_join_job(key.namespace_name, key.name, item.job);
+    if (intake->self->is_ready && has_gap(intake, row, job))
+        note_unheard(intake, row, item.job);
     for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));) {
         struct arena arena = {0};
         struct definition definition;
@@ -121,6 +178,7 @@ void past_follow(struct intake *intake, struct table_job *row, const struct job 
         if (record->life != life)
             until_ms = last_end_ms(row, record->life, item.is_each, &item.is_end_unheard);
         bool is_known = record->life == life && definition.schedule_version >= version;
+        bool is_after_gap = record->life == life && definition.schedule_version + 1 < version;
         life = record->life;
         version = is_known ? version : definition.schedule_version;
         if (!is_known) {
@@ -131,6 +189,7 @@ void past_follow(struct intake *intake, struct table_job *row, const struct job 
             item.until_ms = until_ms;
             item.is_deleted =
                 item.is_end_unheard || (until_ms != INT64_MAX && until_ms == table_job_deleted_ms(row, life));
+            item.is_end_unheard |= is_after_gap;
             item.trigger_count = MIN_OF(definition.trigger_count, (size_t)LIMIT_TRIGGER_COUNT_MAX);
             if (until_ms != INT64_MAX)
                 note(intake, &item, job);
