@@ -22,6 +22,22 @@ class Orders(story.Story):
         row = one.runs("later", status=fleet.PARTIAL)[0]
         self.assertEqual((row["outcome"], row["started"]), ("blocked", None))
 
+    def test_an_event_for_a_job_that_no_node_can_run_has_an_outcome(self):
+        one = self.fleet.first_node()
+        two = self.fleet.join("two", one)
+        fleet.wait_until(lambda: one.status()["members"]["alive"] == 2, 30, "two is there")
+        one.add("nowhere", "--event", "deploy", "--where", "site=none", "--", "true")
+        one.add("away", "--event", "deploy", "--node", "two", "--", "true")
+        two.stop()
+        rows = lambda job: one.runs(job, status=None)
+        for job in ("nowhere", "away"):
+            fleet.wait_until(lambda job=job: f"job {job}: no eligible node" in " ".join(one.status()["problems"]), 30, "it stands still")
+        one.run("emit", "deploy", "--expires", "5s")
+        for job in ("nowhere", "away"):
+            row, = fleet.wait_until(lambda job=job: rows(job), 30, f"the event has an outcome for {job}")
+            self.assertEqual(row["outcome"], "blocked")
+            self.assertIn("no eligible node", row["reason"])
+
     def test_what_still_runs_of_a_deleted_job_can_be_cancelled(self):
         one = self.fleet.first_node()
         one.add("long", "--at", "in 5h", "--", "sleep", "600")

@@ -5,7 +5,8 @@
 // events that fit its pattern and its `from`; which of them start a run is a function of what is there
 // (event_fate.h), so a new owner comes to the same answer. Those that a throttle holds back are one
 // range in the ledger, `skipped: throttled`, and those that expire before there is room in the hour `missed`;
-// while some wait for that it is a trouble of the job.
+// while some wait for that it is a trouble of the job. One that expires while no node can run the job has
+// the outcome that its due times would have (schedule/stall.h).
 //
 // A storm costs bounded memory and work: the set is bounded, what comes on top of it is refused before its
 // signature is looked at, and jobs are looked at at most every EMISSIONS_LOOK_MS.

@@ -115,7 +115,7 @@ static void judge(const struct schedule *schedule, const struct job *job, struct
     }
 }
 
-static bool may_settle(const struct schedule *schedule, const struct job *job)
+bool stall_may_settle(const struct schedule *schedule, const struct job *job)
 {
     return job->stall && schedule->self->is_ready && schedule->self->storage != EVENT_STORAGE_FAILED &&
            schedule_clock_is_settled(schedule, job) &&
@@ -168,7 +168,7 @@ void stall_follow(struct schedule *schedule, struct job *job)
         memcpy(job->stall->reason, standing.reason, sizeof job->stall->reason);
     if (standing.status == (job->stall ? job->stall->status : LEDGER_OPEN))
         return;
-    if (may_settle(schedule, job))
+    if (stall_may_settle(schedule, job))
         settle_now(schedule, job);
     go_on(job);
     if (standing.status == LEDGER_OPEN)
@@ -183,13 +183,13 @@ void stall_follow(struct schedule *schedule, struct job *job)
 
 void stall_hand_over(struct schedule *schedule, struct job *job)
 {
-    if (may_settle(schedule, job))
+    if (stall_may_settle(schedule, job))
         settle_now(schedule, job);
 }
 
 void stall_end(struct schedule *schedule, struct job *job, int64_t end_ms)
 {
-    bool may = may_settle(schedule, job);
+    bool may = stall_may_settle(schedule, job);
     for (size_t i = 0; may && i < job->slot_count; i++)
         settle(schedule, job, &job->slots[i], MIN_OF(end_ms, schedule->self->wall_ms));
     go_on(job);
@@ -213,7 +213,7 @@ static void close_pending(struct schedule *schedule, struct job *job)
 
 void stall_tick(struct schedule *schedule, struct job *job)
 {
-    if (!job->row || !may_settle(schedule, job))
+    if (!job->row || !stall_may_settle(schedule, job))
         return;
     if (job->tenure.role == TENURE_OWNER)
         close_pending(schedule, job);

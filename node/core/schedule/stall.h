@@ -16,6 +16,7 @@
 #ifndef NODE_CORE_SCHEDULE_STALL_H
 #define NODE_CORE_SCHEDULE_STALL_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct job;
@@ -29,6 +30,8 @@ enum {
 
 // Something about the job changed. To be called before anything is claimed.
 void stall_follow(struct schedule *schedule, struct job *job);
+// It stands still, and it is for this node to say so.
+bool stall_may_settle(const struct schedule *schedule, const struct job *job);
 // Somebody takes the job: what passed while this node saw to it is written before that is answered.
 void stall_hand_over(struct schedule *schedule, struct job *job);
 // The schedule the job has here ended at this wall time. The definition may be gone.

@@ -17,6 +17,7 @@
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/schedule/barred.h"
 #include "node/core/schedule/schedule.h"
+#include "node/core/schedule/stall.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "node/core/trigger/occur.h"
@@ -128,13 +129,17 @@ static bool is_unwritten(const struct jobs_slot *slot)
     return slot->stretch_last_ms > slot->decided_ms;
 }
 
+static bool is_expiring(const struct schedule *schedule, const struct event_set_item *event)
+{
+    return event->expires_ms <= schedule->self->wall_ms + (int64_t)EMISSIONS_LAST_MS;
+}
+
 // It never starts: another one did too shortly before, or there was no room until it expired.
 static bool is_lost(const struct schedule *schedule, const struct listening *heard, size_t index)
 {
     enum event_fate fate = heard->items[index].fate;
     return fate == EVENT_FATE_THROTTLED ||
-           (fate == EVENT_FATE_CAPPED &&
-            heard->events[index]->expires_ms <= schedule->self->wall_ms + (int64_t)EMISSIONS_LAST_MS);
+           (fate == EVENT_FATE_CAPPED && is_expiring(schedule, heard->events[index]));
 }
 
 static void begin_stretch(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
@@ -196,11 +201,32 @@ static void forget_told(struct jobs_slot *slot)
     (void)jobs_set_trouble(slot, "");
 }
 
+// While no node can run the job its events wait. Who settles it gives an outcome to those that expire.
+static void close_blocked(struct schedule *schedule, struct job *job, uint16_t trigger)
+{
+    struct listening heard;
+    if (!schedule->self->events.count || !stall_may_settle(schedule, job) ||
+        schedule_is_possible(schedule, job))
+        return;
+    listen(schedule, job, trigger, &heard);
+    const struct event_fate_rules rules = rules_of(schedule, job, trigger);
+    (void)event_fate_judge(heard.items, heard.count, &rules, schedule->self->wall_ms);
+    for (size_t i = 0; i < heard.count; i++) {
+        const struct known_key key = cause_key(schedule->causes, job, trigger, &heard.events[i]->id.hash);
+        enum event_fate fate = heard.items[i].fate;
+        if ((fate == EVENT_FATE_STARTS || fate == EVENT_FATE_WAITS) && is_expiring(schedule, heard.events[i]))
+            schedule_close(schedule, job, &key, job->stall->status, job->stall->reason);
+    }
+    free(heard.events);
+    free(heard.items);
+}
+
 void event_trigger_look(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     struct listening heard;
     struct jobs_slot *slot = &job->slots[trigger];
     schedule->causes->emissions.looked_ms = schedule->self->now_ms;
+    close_blocked(schedule, job, trigger);
     if (job->tenure.role != TENURE_OWNER) {
         if (!node_id_equal(&job->tenure.promised.node, &schedule->self->id))
             forget_told(slot); // it is the next owner's to say
