@@ -69,6 +69,7 @@ static const struct codec_field STATUS_FIELDS[] = {
     CODEC_ANY(34, struct control_status, clock_peers),
     CODEC_ANY(35, struct control_status, clock_offset_ms),
     CODEC_ANY(36, struct control_status, isolated),
+    CODEC_ANY(37, struct control_status, is_copy),
 };
 
 static const struct codec_field MEMBER_FIELDS[] = {

@@ -72,6 +72,7 @@ struct control_status {
     uint32_t jobs, jobs_paused, jobs_owned, running, queued;
     bool takes_work, drained, clock_trusted;
     bool isolated;            // no other node answers this one
+    bool is_copy;             // of a node that lives elsewhere
     const char *clock_reason; // why it is not trusted
     uint32_t clock_error_ms;  // 0: nobody can tell
     uint32_t clock_peers;     // clocks it was compared with

@@ -7,6 +7,7 @@ import time
 
 import fleet
 import story
+import test_keys
 import trio
 
 
@@ -61,6 +62,23 @@ class Machines(story.Story):
         for node in (one, two, clone):
             fleet.wait_until(lambda node=node: not node.status()["problems"], 90, f"all is well at {node.name}")
             fleet.wait_until(lambda node=node: list(self.states(node).values()) == ["alive"] * 3, 30, "three members")
+
+    def test_a_copy_with_the_host_name_of_its_original_is_healed_as_it_is_told(self):
+        one = self.fleet.first_node()
+        two, clone = self.fleet.node("two"), self.fleet.node("clone")
+        name = two.ask("join", "-", stdin=one.run("invite").stdout)["node"]
+        self.copy(two, clone.directory)
+        two.start()
+        clone.start()
+        copy = fleet.wait_until(lambda: next((node for node in (two, clone) if "this is a copy" in self.problems(node)), None),
+                                60, "one of the two is told")
+        invite, join = test_keys.procedures()["A disk was copied"]
+        self.assertEqual((invite, join), ("katydid invite > token", "katydid join token --anew"))
+        answer = copy.run("join", "-", "--anew", stdin=one.run("invite").stdout)
+        self.assertNotIn("expel", answer.stderr)
+        self.assertRegex(answer.stdout, f"as node {name}-[0-9a-f]{{4}}\n")
+        copy.start()
+        fleet.wait_until(lambda: list(self.states(one).values()) == ["alive"] * 3 and not self.problems(one), 90, "all is well")
 
     def test_a_machine_that_comes_anew_is_listed_once_and_found_by_its_name(self):
         one = self.fleet.first_node()

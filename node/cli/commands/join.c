@@ -364,6 +364,18 @@ static int join(const struct command_line *line, struct joining *joining)
     return COMMAND_DONE;
 }
 
+// A copy has the host name of its original as a rule, and that goes on under it.
+static void name_copy(const struct command_line *line, char name[NAME_ROOM])
+{
+    char taken[NAME_ROOM], digits[5];
+    uint8_t chance[2];
+    if (!leave_is_copy(line, taken) || strcmp(taken, name) != 0)
+        return;
+    clock_entropy(chance, sizeof chance);
+    hex_encode(chance, sizeof chance, digits);
+    snprintf(name, NAME_ROOM, "%.*s-%s", (int)(NAME_ROOM - 1 - sizeof digits), taken, digits);
+}
+
 static void forget(struct joining *joining)
 {
     if (joining->socket >= 0)
@@ -385,6 +397,8 @@ int commands_join(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = take_places(line, &joining.token);
     char *former = NULL;
+    if (status == COMMAND_DONE && command_line_has(line, "anew") && !joining.is_chosen)
+        name_copy(line, joining.name);
     if (status == COMMAND_DONE && command_line_has(line, "anew"))
         status = leave_make_room(line, &former);
     if (status == COMMAND_DONE) {
@@ -395,7 +409,7 @@ int commands_join(const struct command_line *line)
         if (former)
             leave_settle(path, former, status == COMMAND_DONE);
         else if (status != COMMAND_DONE && command_line_has(line, "anew"))
-            print_notice("this machine is in no fleet now; `katydid join` with another token lets it in");
+            print_notice("this machine is in no fleet now; `katydid join` lets it in, once that is mended");
         free(path);
     }
     free(former);

@@ -251,6 +251,23 @@ static char *put_aside(const char *directory)
     return NULL;
 }
 
+bool leave_is_copy(const struct command_line *line, char ret_name[NAME_ROOM])
+{
+    struct agent_dir dir;
+    struct control_reply reply;
+    struct client client = {.socket = -1};
+    char *directory = place_dir(line);
+    bool runs = agent_dir_open(&dir, directory) == AGENT_DIR_LOCKED;
+    agent_dir_close(&dir);
+    free(directory);
+    bool is_copy = runs && client_open(line, &client) == COMMAND_DONE &&
+                   client_ask_self(&client, &reply) == COMMAND_DONE && reply.is.status.is_copy;
+    if (is_copy)
+        snprintf(ret_name, NAME_ROOM, "%.*s", NAME_ROOM - 1, reply.is.status.node_name);
+    client_close(&client);
+    return is_copy;
+}
+
 int leave_make_room(const struct command_line *line, char **ret_former)
 {
     struct agent_dir dir;

@@ -143,8 +143,9 @@ void api_leave_handed_over(struct api *api, struct answer *answer)
 
 void api_leave_more(struct api *api, struct answer *answer)
 {
-    bool is_lost =
-        has_others(api) && (!gossip_is_shared(api->fleet->gossip) || replication_waits(api->ledger));
+    bool is_lost = !fleet_is_out(api->fleet) && // nobody waits for a copy, and its name is another's
+                   has_others(api) &&
+                   (!gossip_is_shared(api->fleet->gossip) || replication_waits(api->ledger));
     if (is_lost)
         answer_last(api->answers, answer->client, 0,
                     "what was written here last may have reached nobody, nor that this node left; "

@@ -71,6 +71,7 @@ void api_status_done(struct api *api, struct answer *answer)
         .takes_work = fleet_takes_work(api->fleet),
         .drained = api->self->drained,
         .isolated = fleet_is_isolated(api->fleet),
+        .is_copy = api->fleet->twin.is_aside,
         .clock_trusted = clock_is_trusted(api->self),
         .clock_reason = api->self->clock.reason,
         .clock_error_ms = clock_error_ms(api->self),
