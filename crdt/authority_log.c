@@ -75,6 +75,7 @@ static void operator_apply(struct authority_log *log, const struct authority_log
         .number = entry->number,
         .scope = entry->entry.operator_.scope,
         .not_after_ms = entry->entry.operator_.not_after_ms,
+        .granted_ms = entry->entry.operator_.granted_ms,
     };
 }
 

@@ -36,6 +36,7 @@ struct authority_log_grant {
     uint64_t number;
     struct scope scope;
     int64_t not_after_ms; // records stamped later do not count; 0: never ends
+    int64_t granted_ms;   // by the clock that this was counted from; 0: not said
 };
 
 struct authority_log_revocation {

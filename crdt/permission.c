@@ -45,6 +45,19 @@ bool permission_has_ended(const struct authority_log *log, const struct node_id 
     return end_ms && wall_ms > end_ms;
 }
 
+bool permission_term_is_postdated(int64_t begin_ms, int64_t end_ms, int64_t wall_ms)
+{
+    const int64_t skew_ms = 60000; // clocks that are trusted differ by so much
+    return end_ms && begin_ms - wall_ms > MAX_OF(end_ms - begin_ms, skew_ms);
+}
+
+bool permission_is_postdated(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms)
+{
+    const struct authority_log_operator *operator_ = authority_log_find_operator(log, signer);
+    const struct authority_log_grant *now = operator_ ? &operator_->grants[operator_->grant_count - 1] : NULL;
+    return now && permission_term_is_postdated(now->granted_ms, now->not_after_ms, wall_ms);
+}
+
 enum permission permission_judge_at(const struct authority_log *log, const struct node_id *signer,
                                     const struct permission_request *request, int64_t wall_ms)
 {

@@ -44,6 +44,10 @@ bool permission_is_void(const struct authority_log *log, const struct node_id *s
 // Whether the signer's present term is over at this time. No merge asks this: a node that takes something
 // from a person does, by its clock, and the runner before each start, by its own.
 bool permission_has_ended(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms);
+// Whether a term, of a key or a token, was begun under a clock so far ahead that it would last more than
+// twice as long as was meant. Such a term does not hold. Only who is sure of its own clock asks this.
+bool permission_term_is_postdated(int64_t begin_ms, int64_t end_ms, int64_t wall_ms);
+bool permission_is_postdated(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms);
 // May it run at this time?
 enum permission permission_judge_at(const struct authority_log *log, const struct node_id *signer,
                                     const struct permission_request *request, int64_t wall_ms);

@@ -75,6 +75,7 @@ static const struct codec_field OPERATOR_FIELDS[] = {
     CODEC_NAME(2, struct authority_entry, operator_.name),
     CODEC_PART(3, struct authority_entry, operator_.scope, &SCOPE),
     CODEC_NUMBER(4, struct authority_entry, operator_.not_after_ms, 0, LIMIT_WALL_MS_MAX),
+    CODEC_NUMBER(5, struct authority_entry, operator_.granted_ms, 0, LIMIT_WALL_MS_MAX),
 };
 static const struct codec_field REVOKE_FIELDS[] = {
     CODEC_ID(1, struct authority_entry, revoke.key),
@@ -172,6 +173,7 @@ static const struct codec_field INVITE_FIELDS[] = {
     CODEC_TEXT(6, struct invite, name_pattern, LIMIT_NAME_SIZE_MAX),
     CODEC_COUNTER(7, struct invite, authority_number),
     CODEC_BYTES(8, struct invite, expels, LIMIT_RECORD_SIZE_MAX),
+    CODEC_NUMBER(9, struct invite, made_ms, 0, LIMIT_WALL_MS_MAX),
 };
 static const struct codec_record INVITE = {AUTHORITY_RECORD(INVITE_FIELDS, struct invite, invite),
                                            .read = invite_check};

@@ -62,6 +62,7 @@ struct authority_entry {  // kind 02, signer a root key
         char name[NAME_ROOM];
         struct scope scope;
         int64_t not_after_ms; // 0: never ends
+        int64_t granted_ms;   // by the clock that this was counted from; 0: not said
     } operator_;
     struct { // AUTHORITY_REVOKE
         struct public_key key;
@@ -88,6 +89,7 @@ struct invite { // kind 10, signer an operator
     struct labels labels;
     uint32_t uses; // <= LIMIT_MEMBER_COUNT_MAX; 0: takes back the others for this token key
     int64_t expires_ms;
+    int64_t made_ms;          // by the clock that this was counted from; 0: not said
     const char *name_pattern; // a name, or the beginning of one and "*"; "*": any
     uint64_t authority_number;
     struct bytes expels; // an envelope of kind 13, to be put in force when this lets a node in; empty: none

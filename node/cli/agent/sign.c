@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "crdt/permission.h"
 #include "crdt/scope.h"
 #include "node/cli/agent/keystore.h"
 #include "node/cli/output/print.h"
@@ -120,6 +121,11 @@ int sign_check(const struct signer *signer, const char *action, const char *name
         return print_failure(
             "the term of operator %s has ended; the holder of the root key can renew it with "
             "`katydid key grant %s --expires TIME`",
+            name, name);
+    if (permission_term_is_postdated(grant->granted_ms, grant->not_after_ms, clock_wall_ms()))
+        return print_failure(
+            "the term of operator %s was granted under a clock far ahead of this one; if this "
+            "one is right, the holder of the root key types `katydid key grant %s --expires TIME`",
             name, name);
     if (!scope_has_action(&grant->scope, action))
         return print_failure("operator %s may not do that: its scope has no action `%s`", name, action);

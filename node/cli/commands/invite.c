@@ -55,6 +55,7 @@ static int read_options(const struct command_line *line, struct inviting *inviti
 {
     struct invite *invite = &inviting->invite;
     invite->name_pattern = "*";
+    invite->made_ms = clock_wall_ms();
     int status = node_options_labels(line, &inviting->arena, &invite->labels);
     if (status == COMMAND_DONE)
         status = read_uses(line, &invite->uses);

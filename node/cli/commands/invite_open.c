@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "crdt/permission.h"
 #include "crdt/scope.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands/invite_open.h"
@@ -44,6 +45,8 @@ static void show(struct opening *opening, const char *by, const struct invite *i
     char expires[LOCAL_TIME_ROOM];
     struct buffer labels = {0};
     local_time_short(opening->zone.zone, invite->expires_ms, clock_wall_ms(), expires);
+    if (permission_term_is_postdated(invite->made_ms, invite->expires_ms, clock_wall_ms()))
+        snprintf(expires, sizeof expires, "void: dated ahead");
     add_labels(&invite->labels, &labels);
     grid_add(&opening->grid, by);
     grid_add_format(&opening->grid, "%u", invite->uses);

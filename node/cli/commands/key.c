@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "crdt/permission.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/zone_file.h"
@@ -48,9 +49,12 @@ static void describe_scope(const struct scope *scope, struct buffer *out)
 
 static const char *state_of(const struct authority_log_operator *operator_)
 {
-    int64_t end_ms = operator_->grants[operator_->grant_count - 1].not_after_ms;
-    bool has_ended = end_ms && end_ms < clock_wall_ms();
-    return operator_->is_revoked ? "revoked" : has_ended ? "ended" : "valid";
+    const struct authority_log_grant *grant = &operator_->grants[operator_->grant_count - 1];
+    if (operator_->is_revoked)
+        return "revoked";
+    if (permission_term_is_postdated(grant->granted_ms, grant->not_after_ms, clock_wall_ms()))
+        return "postdated";
+    return grant->not_after_ms && grant->not_after_ms < clock_wall_ms() ? "ended" : "valid";
 }
 
 static json_t *operator_document(const struct authority_log_operator *operator_)

@@ -162,7 +162,10 @@ static int take_scope(const struct command_line *line, struct granting *granting
     if (granting->before) {
         *scope = granting->before->scope;
         granting->entry.operator_.not_after_ms = granting->before->not_after_ms;
+        granting->entry.operator_.granted_ms = granting->before->granted_ms;
     }
+    if (command_line_has(line, "expires"))
+        granting->entry.operator_.granted_ms = clock_wall_ms();
     struct words namespaces = {scope->namespaces, scope->namespace_count},
                  actions = {scope->actions, scope->action_count}, users = {scope->users, scope->user_count};
     int status = read_words(line, "namespace", &granting->arena, &namespaces);

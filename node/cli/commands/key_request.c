@@ -59,6 +59,8 @@ static int load_fleet(const struct command_line *line, struct fleet_id *ret_flee
     free(directory);
     if (status == COMMAND_DONE)
         *ret_fleet = pin.fleet;
+    else
+        print_notice("a key is made for one fleet: type this on one of its nodes, or name one with --dir");
     return status;
 }
 

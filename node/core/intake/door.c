@@ -3,6 +3,7 @@
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "crdt/directory_record.h"
+#include "crdt/permission.h"
 #include "crdt/record_queue.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
@@ -159,6 +160,9 @@ static bool is_closed(struct intake *intake, struct link *link, const struct inv
                      fleet_node_name(intake->fleet, &intake->self->id));
     else if (intake->self->wall_ms > invite->expires_ms)
         (void)refuse(intake, link, "this token has expired; ask for a new one with `katydid invite`");
+    else if (permission_term_is_postdated(invite->made_ms, invite->expires_ms, intake->self->wall_ms))
+        (void)refuse(intake, link,
+                     "this token was made under a clock far ahead; ask for a new one with `katydid invite`");
     else
         return false;
     return true;

@@ -114,6 +114,18 @@ static bool cannot_be_counted(const struct definition *definition)
     return definition->due_count && !due_count_calendars(definition);
 }
 
+static bool is_postdated(const struct intake *intake, const struct job *job)
+{
+    return permission_is_postdated(&intake->self->authority, &job->signer, intake->self->wall_ms) &&
+           clock_is_sure(intake->self);
+}
+
+static bool is_outside_term(const struct intake *intake, const struct job *job)
+{
+    return permission_has_ended(&intake->self->authority, &job->signer, intake->self->wall_ms) ||
+           is_postdated(intake, job);
+}
+
 // A revoked signer, or one whose term is over: what runs no more, and what to do about it.
 static void judge_signer(const struct intake *intake, struct job *job)
 {
@@ -126,8 +138,8 @@ static void judge_signer(const struct intake *intake, struct job *job)
     else if (permission)
         jobs_set_problem(job, "denied: %s", permission_text(permission));
     else
-        jobs_set_problem(job, "denied: term of its signer ended; `katydid key grant %s --expires TIME`",
-                         signer->name);
+        jobs_set_problem(job, "denied: term of its signer %s; `katydid key grant %s --expires TIME`",
+                         is_postdated(intake, job) ? "is dated far ahead" : "ended", signer->name);
 }
 
 // What keeps a job from running anywhere, whoever owns it.
@@ -135,7 +147,7 @@ static void judge(const struct intake *intake, struct job *job)
 {
     const struct definition *definition = jobs_definition(intake->jobs, job);
     job->is_denied = true;
-    job->is_over = permission_has_ended(&intake->self->authority, &job->signer, intake->self->wall_ms);
+    job->is_over = is_outside_term(intake, job);
     if (!table_job_is_runnable(job->row) || job->is_over)
         judge_signer(intake, job);
     else if (definition->need_count > 0)
@@ -276,8 +288,7 @@ void jobs_follow(struct intake *intake, struct table_job *row)
 
 void jobs_tick(struct intake *intake, struct job *job)
 {
-    if (job->row &&
-        job->is_over != permission_has_ended(&intake->self->authority, &job->signer, intake->self->wall_ms))
+    if (job->row && job->is_over != is_outside_term(intake, job))
         jobs_follow(intake, job->row);
 }
 

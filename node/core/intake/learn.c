@@ -71,7 +71,7 @@ bool learn_is_false(const struct intake *intake, const struct event_row *row)
     const struct ledger_occurrence *of = row_occurrence(row);
     bool has_cause = of && !hash_is_zero(&of->cause);
     // Else it may be our clock that is wrong.
-    return clock_is_known(intake->self) && !clock_is_disputed(intake->self) && !has_cause &&
+    return clock_is_sure(intake->self) && !has_cause &&
            row_last_due_ms(row) > intake->self->wall_ms + CLOCK_BACK_MS;
 }
 

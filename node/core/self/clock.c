@@ -76,3 +76,8 @@ bool clock_is_known(const struct self *self)
     const struct clock *clock = &self->clock;
     return clock->is_begun && !clock->ask_until_ms && (!clock->is_distrusted || clock->is_of_others);
 }
+
+bool clock_is_sure(const struct self *self)
+{
+    return clock_is_known(self) && !clock_is_disputed(self);
+}

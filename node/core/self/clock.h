@@ -117,6 +117,7 @@ bool clock_is_known(const struct self *self); // what time it is: by a clock tha
 bool clock_is_in_doubt(const struct self *self);
 // Trusted, and far from all others: of two that differ nobody knows which one is right.
 bool clock_is_disputed(const struct self *self);
+bool clock_is_sure(const struct self *self); // known, and not disputed
 // How wrong the clock may be, in ms, rounded up so that it seldom changes; CLOCK_ERROR_UNKNOWN: nobody can
 // tell.
 uint32_t clock_error_ms(const struct self *self);
