@@ -392,19 +392,24 @@ void message_ask_encode(const struct message_ask *in, struct buffer *out)
     ask(&wire, (struct message_ask *)(uintptr_t)in); // writing only reads
 }
 
+static void sentence(struct wire *wire, struct arena *arena, const char **member)
+{
+    struct bytes text = wire->out ? bytes_of_text(*member) : (struct bytes){0};
+    blob(wire, &text);
+    wire_check(wire, !wire->reader.failed && name_is_text(text, LIMIT_TEXT_SIZE_MAX));
+    if (!wire->out && !wire->failed)
+        *member = arena_text(arena, text);
+    wire_check(wire, *member != NULL);
+}
+
 static void story(struct wire *wire, struct arena *arena, void *item)
 {
     struct message_story *story = item;
-    struct bytes what = wire->out ? bytes_of_text(story->what) : (struct bytes){0};
     text(wire, story->job, sizeof story->job);
     WIRE_BYTES(wire, story->occurrence.b);
     WIRE_NUMBER(wire, story->stamp, 8);
     WIRE_BYTES(wire, story->node.b);
-    blob(wire, &what);
-    wire_check(wire, !wire->reader.failed && name_is_text(what, LIMIT_TEXT_SIZE_MAX));
-    if (!wire->out && !wire->failed)
-        story->what = arena_text(arena, what);
-    wire_check(wire, story->what != NULL);
+    sentence(wire, arena, &story->what);
 }
 
 static void started(struct wire *wire, struct arena *arena, void *item)
@@ -416,11 +421,11 @@ static void started(struct wire *wire, struct arena *arena, void *item)
 static void latest(struct wire *wire, struct arena *arena, void *item)
 {
     struct message_latest *latest = item;
-    (void)arena;
     text(wire, latest->job, sizeof latest->job);
     WIRE_NUMBER(wire, latest->due_ms, 8);
     WIRE_NUMBER(wire, latest->status, 1);
     wire_check(wire, latest->status <= LEDGER_OK);
+    sentence(wire, arena, &latest->trouble);
 }
 
 static void node(struct wire *wire, struct arena *arena, void *item)
@@ -442,7 +447,7 @@ static void told(struct wire *wire, struct arena *arena, struct message_told *to
          .most = LIMIT_RUNNING_COUNT_MAX,
          .layout = started,
          .is_counted = true},
-        LIST(told->latest, told->latest_count, 4 + 8 + 1, MESSAGE_LIST_MAX, latest),
+        LIST(told->latest, told->latest_count, 4 + 8 + 1 + 4, MESSAGE_LIST_MAX, latest),
         LIST(told->away, told->away_count, NODE_ID_SIZE, MESSAGE_AWAY_MAX, node),
     };
     WIRE_NUMBER(wire, told->number, 8);

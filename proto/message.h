@@ -193,6 +193,7 @@ struct message_latest { // how a job went last
     char job[NAME_JOB_ROOM];
     int64_t due_ms;
     enum ledger_status status;
+    const char *trouble; // that only who sees to it knows of; in the arena; "": none
 };
 
 struct message_told {

@@ -82,10 +82,36 @@ class FalseTimes(story.Story):
         one.stop()
         self.set_clock(one, 2 * HOUR_MS)
         one.start()
-        known = len(mark.starts())
-        fleet.wait_until(lambda: len(mark.starts()) > known + 1, 60, "it runs in the future")
+        fleet.wait_until(lambda: [due for due, _, _, _ in mark.starts() if due > trio.now_ms() + HOUR_MS], 60,
+                         "it runs in the future")
         self.set_clock(one, 0)
         self.goes_on(one, mark)
+
+    def test_a_token_and_a_term_do_not_last_until_then(self):
+        one = self.clocked("one", 0)
+        self.fleet.environment.update(one.environment)  # people there see the same clock
+        one.init()
+        self.set_clock(one, 10 * 365 * 24 * HOUR_MS)
+        one.start()
+        key = self.fleet.path("sam.key")
+        token = one.run("invite", "--expires", "1h").stdout
+        one.run("key", "grant", "-", "--expires", "in 1d", stdin=one.run("key", "request", "sam", "--out", key).stdout)
+        one.run("--operator", key, "add", "tick", "--every", "1s", *fleet.USER, "--", "true")
+        self.set_clock(one, 0)
+
+        def problems():
+            return one.run("status", status=None).stdout  # its network process begins anew meanwhile
+
+        fleet.wait_until(lambda: "job tick: denied: term of its signer is dated far ahead" in problems(), 90, "it is noticed")
+        self.assertIn("the term of operator sam was granted under a clock far ahead", problems())
+        self.assertIn("postdated", one.run("key", "list").stdout)
+        self.assertIn("far ahead", one.run("--operator", key, "rm", "tick", status=fleet.FAILED).stderr)
+        self.assertIn("void", one.run("invite", "--list").stdout)
+        answer = self.fleet.node("two").run("join", "-", "--name", "two", stdin=token, status=fleet.FAILED)
+        self.assertIn("made under a clock far ahead", answer.stderr)
+        one.run("key", "grant", "sam", "--expires", "in 30d")
+        one.run("--operator", key, "add", "tock", "--every", "1s", *fleet.USER, "--", "true")
+        fleet.wait_until(lambda: one.ended("tock", "ok"), 60, "what sam signs runs")
 
 
 if __name__ == "__main__":

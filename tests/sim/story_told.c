@@ -150,11 +150,23 @@ static void take_run(const struct control_reply *reply, void *context)
     *(size_t *)context += reply->kind == CONTROL_REPLY_RUN;
 }
 
+static void take_why(const struct control_reply *reply, void *context)
+{
+    if (reply->kind == CONTROL_REPLY_WHY)
+        *(enum ledger_status *)context = reply->is.why.status;
+}
+
+static void take_output(const struct control_reply *reply, void *context)
+{
+    *(size_t *)context +=
+        reply->kind == CONTROL_REPLY_LOG && reply->is.log.stream == 1 ? reply->is.log.data.size : 0;
+}
+
 static void everybody_finds_the_history_in_a_large_fleet(void **state)
 {
     (void)state;
     struct sim *sim = story_begin(3, 72, "2026-09-22 10:00:00");
-    const struct sim_job job = {.name = "backup", .every_ms = MINUTES(1), .work = {"for=300"}};
+    const struct sim_job job = {.name = "backup", .every_ms = MINUTES(1), .work = {"for=300", "say=100"}};
     sim_run(sim, SECONDS(15));
     story_define(sim->nodes[0], &job);
     story_until(sim, "2026-09-22 10:02:30");
@@ -165,6 +177,15 @@ static void everybody_finds_the_history_in_a_large_fleet(void **state)
             &(struct control_request){.kind = CONTROL_RUNS, .job = "main/backup", .run = "", .limit = 20},
             take_run, &rows);
         assert_true(rows >= 2);
+        struct control_request request = {
+            .kind = CONTROL_WHY, .job = "main/backup", .run = "", .at_ms = story_time("2026-09-22 10:01:00")};
+        enum ledger_status why = LEDGER_OPEN;
+        story_ask(sim->nodes[i], &request, take_why, &why);
+        assert_int_equal(why, LEDGER_OK);
+        size_t bytes = 0;
+        request = (struct control_request){.kind = CONTROL_LOGS, .job = "main/backup", .run = ""};
+        story_ask(sim->nodes[i], &request, take_output, &bytes);
+        assert_int_equal(bytes, 100);
     }
     story_end(sim);
 }
@@ -203,6 +224,16 @@ static void one_failing_job_silences_no_other_alert(void **state)
               &(struct control_request){.kind = CONTROL_RUNS, .job = "main/alert", .run = "", .limit = 100},
               take_skipped, &skipped);
     assert_int_equal(skipped, 1);
+    story_delete(sim->nodes[0], "poll");
+    story_delete(sim->nodes[0], "backup");
+    sim_run(sim, MINUTES(50));
+    for (size_t i = 0; i < sim->node_count; i++)
+        assert_string_equal(status(sim->nodes[i]).text,
+                            "job alert: poll ended more than 60 times in an hour: "
+                            "what follows is passed over; `katydid runs alert`\n");
+    sim_run(sim, MINUTES(11));
+    for (size_t i = 0; i < sim->node_count; i++)
+        assert_int_equal(status(sim->nodes[i]).count, 0);
     story_end(sim);
 }
 

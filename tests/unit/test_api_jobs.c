@@ -105,7 +105,7 @@ static enum ledger_status last_status(void)
 static void tell_latest(enum ledger_status status, int64_t after_ms)
 {
     struct message_latest latest = {
-        .job = "main/backup", .due_ms = SUPPORT_WALL_MS + after_ms, .status = status};
+        .job = "main/backup", .due_ms = SUPPORT_WALL_MS + after_ms, .status = status, .trouble = ""};
     api_latest(&room->api, room->answers.items[0]->query, &latest);
 }
 

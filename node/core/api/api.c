@@ -17,6 +17,7 @@
 #include "proto/limits.h"
 #include "proto/message.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 typedef void api_go_on(struct api *api, struct answer *answer);
@@ -123,6 +124,10 @@ void api_latest(struct api *api, uint64_t query, const struct message_latest *la
     bool is_first = job->told_ms + ASK_PATIENCE_MS < answer->deadline_ms;
     if (is_first || (job->is_each ? jobs_went_wrong(&told) : told.due_ms >= job->told.due_ms))
         job->told = told;
+    if (is_first || !job->is_each || latest->trouble[0]) {
+        free(job->told_trouble);
+        job->told_trouble = latest->trouble[0] ? base_copy_text(latest->trouble) : NULL;
+    }
     job->told_ms = api->self->now_ms;
 }
 

@@ -3,6 +3,7 @@
 #include "crdt/authority_log.h"
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
+#include "crdt/permission.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/api/api.h"
@@ -152,6 +153,14 @@ static void find_terms(const struct api *api, struct found *found)
         int64_t left_ms = operator_->grants[operator_->grant_count - 1].not_after_ms - api->self->wall_ms;
         size_t jobs = 0;
         char text[256];
+        if (!operator_->is_revoked && clock_is_sure(api->self) &&
+            permission_is_postdated(&api->self->authority, &operator_->id, api->self->wall_ms)) {
+            snprintf(text, sizeof text,
+                     "the term of operator %.63s was granted under a clock far ahead and does not hold: "
+                     "`katydid key grant %.63s --expires TIME`",
+                     operator_->name, operator_->name);
+            add_problem(found, text);
+        }
         if (operator_->is_revoked || left_ms < 0 || left_ms > PROBLEMS_TERM_MS)
             continue;
         for (size_t k = 0; k < api->jobs->count; k++)
@@ -271,12 +280,14 @@ static void find_failures(const struct api *api, uint64_t asked_ms, struct found
 }
 
 // Jobs that stand still. Whatever does not name the next command itself is a matter of the definition.
-static void find_complaints(const struct api *api, struct found *found)
+static void find_complaints(const struct api *api, uint64_t asked_ms, struct found *found)
 {
     char text[PROBLEMS_TEXT_ROOM], reason[180];
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
         const char *problem = jobs_complaint(api->jobs, job), *name = name_short_job(job->name);
+        if (!problem && job->row && job->told_ms >= asked_ms)
+            problem = job->told_trouble;
         if (!problem)
             continue;
         snprintf(reason, sizeof reason, "%s", problem);
@@ -325,7 +336,7 @@ static void find_all(const struct api *api, uint64_t asked_ms, struct found *fou
     find_unfit(api, found);
     find_silent(api, found);
     find_failures(api, asked_ms, found);
-    find_complaints(api, found);
+    find_complaints(api, asked_ms, found);
     find_terms(api, found);
     compare_zone_data(api, found);
     compare_names(api, found);

@@ -160,14 +160,16 @@ static void tell_latest(struct intake *intake, const struct node_id *to, const s
     const struct ask_question question = {.from = *to, .number = ask->number};
     for (size_t i = 0; i < intake->jobs->count; i++) {
         const struct job *job = intake->jobs->items[i];
-        if (job->tenure.role != TENURE_OWNER || !job->last.due_ms ||
-            (ask->failed && !jobs_went_wrong(&job->last)) ||
-            (ask->job[0] && strcmp(ask->job, job->name) != 0))
+        const char *trouble = jobs_trouble(job);
+        bool is_news = trouble || (ask->failed ? jobs_went_wrong(&job->last) : job->last.due_ms != 0);
+        if (job->tenure.role != TENURE_OWNER || !is_news || (ask->job[0] && strcmp(ask->job, job->name) != 0))
             continue;
         struct message_latest *one = &latest[told.latest_count++];
-        *one = (struct message_latest){.due_ms = job->last.due_ms, .status = job->last.status};
+        *one = (struct message_latest){
+            .due_ms = job->last.due_ms, .status = job->last.status, .trouble = trouble ? trouble : ""};
         snprintf(one->job, sizeof one->job, "%s", job->name);
-        if (told.latest_count < ASK_LATEST_COUNT)
+        if (told.latest_count < ASK_LATEST_COUNT &&
+            !trouble) // there is room for one of these, and few have one
             continue;
         tell(intake, &question, &told);
         told.latest_count = 0;

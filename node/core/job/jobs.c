@@ -45,6 +45,7 @@ static void job_free(struct job *job)
     free(job->stall);
     known_deinit(&job->known);
     jobs_clear_problem(job);
+    free(job->told_trouble);
     free(job->asked);
     free(job->early);
     jobs_clear_pending(job);

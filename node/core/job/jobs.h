@@ -140,6 +140,7 @@ struct job {
     uint64_t ends_seen;    // of ends: up to which serial it looked
     struct jobs_last last; // as this node's ledger has it
     struct jobs_last told; // by whoever sees to it, when somebody here asked
+    char *told_trouble;    // owned; with it; NULL: none
     uint64_t told_ms;      // monotonic
 };
 

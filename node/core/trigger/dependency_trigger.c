@@ -55,6 +55,21 @@ static struct budget budget_of(const struct schedule *schedule, const struct job
     return budget;
 }
 
+// It is a trouble of the job until an hour has passed without another.
+static void note_drop(const struct schedule *schedule, struct job *job, uint16_t trigger, const char *reason)
+{
+    char text[LIMIT_TEXT_SIZE_MAX];
+    snprintf(text, sizeof text, "%.200s; `katydid runs %.130s`", reason, name_short_job(job->name));
+    (void)jobs_set_trouble(&job->slots[trigger], text);
+    job->slots[trigger].told_ms = schedule->self->now_ms;
+}
+
+void dependency_trigger_forget_drops(const struct schedule *schedule, struct jobs_slot *slot)
+{
+    if (schedule->self->now_ms - slot->told_ms >= HOUR_MS)
+        (void)jobs_set_trouble(slot, "");
+}
+
 // `upstream`: the one job that made it due; NULL: several did together.
 static void occur(struct schedule *schedule, struct job *job, const struct known_key *key,
                   const char *upstream)
@@ -67,10 +82,11 @@ static void occur(struct schedule *schedule, struct job *job, const struct known
         (void)occur_once(schedule, job, key->trigger, &key->cause);
         return;
     }
-    if (budget.is_told)
-        return;
     snprintf(reason, sizeof reason, "%s ended more than %d times in an hour: what follows is passed over",
              upstream ? name_short_job(upstream) : "what it comes after", (int)ENDS_PER_HOUR);
+    note_drop(schedule, job, key->trigger, reason);
+    if (budget.is_told)
+        return;
     schedule_close(schedule, job, key, LEDGER_SKIPPED, reason);
     outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name, reason);
 }

@@ -145,6 +145,9 @@ static void look_at(struct schedule *schedule, struct job *job, uint16_t trigger
     case DEFINITION_MEMBER:
         membership_trigger_look(schedule, job, trigger);
         return;
+    case DEFINITION_AFTER:
+        dependency_trigger_forget_drops(schedule, &job->slots[trigger]);
+        return;
     default:
         return;
     }
