@@ -84,6 +84,8 @@ class Hostile(trio.Story):
             self.assertEqual(node.find_network_process(), pid, f"{node.name}'s network process lives")
             growth = processes.resident_bytes_of(pid) / before[node]
             self.report(f"memory of {node.name} afterwards", growth, "x", "<= 2")
+            if fleet.count(0, 1):  # sanitizers keep what was freed
+                self.assertLessEqual(growth, 2)
         self.assertGreater(len(started), due_count // 2, "the job ran meanwhile")
         owner.kill()
         self.report("take-over with silent strangers at every door", self.wait_for_starts(watched, 1), "s", "<= 15")

@@ -58,6 +58,13 @@ class Output(story.Story):
             answer = self.run_job(name, "--", command, status=fleet.FAILED)
             self.assertEqual((answer["outcome"], answer["reason"]), ("failed", f"exec: not found: {command}"))
 
+    def test_a_command_that_cannot_start_swallows_no_due_time(self):
+        self.node.add("missing", "--every", "1s", "--", "/no/such/command")
+        fleet.wait_until(lambda: len(self.node.ended("missing", "failed")) >= 6, 90, "six due times have failed")
+        self.node.run("pause", "missing")
+        busy = [row for row in self.node.ended("missing", "skipped") if "busy" in row["reason"]]
+        self.assertLess(sum(row["count"] for row in busy), 6)  # a machine may stand still; each start cost two
+
     def test_a_file_that_is_no_program_is_a_failure_with_its_reason(self):
         path = self.fleet.path("data")
         with open(path, "w", encoding="ascii") as file:

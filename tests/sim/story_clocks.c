@@ -234,6 +234,26 @@ static void too_strict_a_job_says_how_wrong_the_clocks_may_be(void **state)
     story_end(sim);
 }
 
+// Busybox's ntpd keeps a clock right and leaves the kernel saying that it is not.
+static void clocks_that_agree_are_right_enough_whatever_their_kernels_say(void **state)
+{
+    (void)state;
+    char problem[256];
+    struct sim_job job = by_the_calendar();
+    job.max_clock_error_ms = 1000;
+    for (size_t count = 1; count <= 3; count++) {
+        struct sim *sim = story_begin(40, count, NOON);
+        for (size_t i = 0; i < count; i++)
+            sim_node_set_time_source(sim->nodes[i], false);
+        story_define(sim->nodes[0], &job);
+        sim_run(sim, MINUTES(11));
+        problem_of(sim->nodes[0], problem);
+        assert_int_equal(story_starts(sim, "digest"), count > 1 ? 2 : 0); // who is alone has no witness
+        assert_int_equal(strstr(problem, "no eligible node") != NULL, count == 1);
+        story_end(sim);
+    }
+}
+
 // --- clocks that jump, and machines that sleep ---
 
 static void all_step(struct sim *sim, int64_t by_ms)
@@ -341,6 +361,7 @@ int main(void)
         cmocka_unit_test(a_person_vouches_where_there_is_no_time_source),
         cmocka_unit_test(a_step_back_fires_nothing_twice),
         cmocka_unit_test(too_strict_a_job_says_how_wrong_the_clocks_may_be),
+        cmocka_unit_test(clocks_that_agree_are_right_enough_whatever_their_kernels_say),
         cmocka_unit_test(a_step_forward_is_caught_up_once),
         cmocka_unit_test(a_sleep_is_no_different_from_a_step),
         cmocka_unit_test(a_fleet_that_steps_back_fires_nothing_twice),
