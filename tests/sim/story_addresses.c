@@ -216,6 +216,32 @@ static void nobody_calls_out_while_all_is_well(void **state)
     story_end(sim);
 }
 
+// Seeds 8000050, 8000284. The one address it was given is that of a machine that is gone for good.
+static void a_newcomer_finds_the_fleet_after_its_founder_has_left(void **state)
+{
+    (void)state;
+    const struct control_request leave = {.kind = CONTROL_LEAVE};
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct sim *sim = sim_new(seed, 4, story_time("2026-09-22 10:00:00"));
+        sim_fleet_make_late(sim->fleet, 1);
+        sim_node_switch_on(sim->nodes[0]);
+        sim_run(sim, SECONDS(3));
+        for (size_t i = 1; i < 3; i++) {
+            story_admit(sim->nodes[0], i);
+            sim_node_switch_on(sim->nodes[i]);
+            sim_run(sim, SECONDS(10));
+        }
+        sim_answer_free(sim_person_ask(sim, sim->nodes[0], &leave));
+        sim_run(sim, SECONDS(30));
+        assert_true(sim->nodes[0]->has_left);
+        sim_node_power_cut(sim->nodes[0]);
+        story_admit(sim->nodes[1], 3);
+        sim_node_switch_on(sim->nodes[3]);
+        story_wait(sim, story_all_see_all, NULL, SECONDS(10));
+        story_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -228,6 +254,7 @@ int main(void)
         cmocka_unit_test(who_never_talked_to_anybody_finds_them_elsewhere),
         cmocka_unit_test(a_lost_node_asks_for_a_person),
         cmocka_unit_test(nobody_calls_out_while_all_is_well),
+        cmocka_unit_test(a_newcomer_finds_the_fleet_after_its_founder_has_left),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

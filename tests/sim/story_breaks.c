@@ -232,7 +232,8 @@ static void what_ended_while_no_disk_kept_it_is_not_begun_again(void **state)
     }
 }
 
-// Its full disk refused the definitions, and it still runs the jobs when its network process begins anew.
+// Seed 8200175. Its full disk refused the definitions, and it still runs the jobs when its network process
+// begins anew.
 static void what_runs_by_a_definition_that_no_disk_kept_goes_on(void **state)
 {
     (void)state;

@@ -13,6 +13,7 @@
 #include "proto/ledger.h"
 #include "proto/message.h"
 #include "tests/sim/sim_liar.h"
+#include "tests/sim/sim_life.h"
 
 #include <string.h>
 
@@ -456,6 +457,36 @@ static void what_waits_is_seen_to_when_a_new_schedule_comes_as_a_run_ends(void *
     }
 }
 
+static void all_fall_asleep(struct sim *sim, void *thing, uint64_t number)
+{
+    (void)thing, (void)number;
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_sleep(sim->nodes[i]);
+}
+
+// Seeds 7000024, 8200030. The person has given up waiting when it goes, and a life must not miss it then.
+static void who_sleeps_while_it_leaves_is_no_member_when_it_has_woken(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(1, 3, "2026-09-22 10:00:00");
+    struct life life = {.sim = sim, .joined_count = 3};
+    size_t members = 0;
+    sim_run(sim, SECONDS(20));
+    sim_after(sim, 500, all_fall_asleep, sim, 0); // whichever of them is asked
+    life_leave_somebody(&life);
+    for (size_t i = 0; i < 3; i++) {
+        assert_true(life_is_member(&life, i));
+        sim_node_wake(sim->nodes[i]);
+    }
+    sim_run(sim, SECONDS(30));
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(life_is_member(&life, i), sim_node_is_up(sim->nodes[i]));
+        members += life_is_member(&life, i);
+    }
+    assert_int_equal(members, 2);
+    story_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -475,6 +506,7 @@ int main(void)
         cmocka_unit_test(who_loses_power_while_it_leaves_is_back_like_anybody),
         cmocka_unit_test(what_waits_is_seen_to_when_a_new_schedule_comes_as_a_run_ends),
         cmocka_unit_test(what_is_too_late_by_the_time_a_machine_has_woken_is_missed_not_denied),
+        cmocka_unit_test(who_sleeps_while_it_leaves_is_no_member_when_it_has_woken),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

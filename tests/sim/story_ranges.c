@@ -208,6 +208,34 @@ static void an_end_told_before_a_power_cut_outlives_the_word_lost(void **state)
     }
 }
 
+// Seed 8200058. Nobody else was told, and the runner's journal had not kept the end yet: the simulator must
+// not call the second attempt a fault.
+static void an_end_that_a_power_cut_took_from_a_lone_machine_is_run_again(void **state)
+{
+    (void)state;
+    struct sim_job job = tick;
+    size_t repeated = 0;
+    job.retry_times = 1;
+    job.retry_delay_ms = 500; // by then `lost` is on disk, and acknowledged
+    job.busy = DEFINITION_BUSY_QUEUE;
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        struct sim *sim = story_begin(seed, 1, "2026-09-22 10:00:00");
+        struct sim_node *node = sim->nodes[0];
+        sim->check->is_strict = true;
+        story_define(node, &job);
+        story_until(sim, "2026-09-22 10:01:10");
+        sim_run(sim, sim_between(sim, 100, 500));
+        sim_node_power_cut(node);
+        sim_run(sim, 300);
+        sim_node_switch_on(node);
+        sim_run(sim, SECONDS(15));
+        for (size_t i = 0; i < sim->check->start_count; i++)
+            repeated += ended_well_before(sim, i);
+        story_end(sim);
+    }
+    assert_true(repeated > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -219,6 +247,7 @@ int main(void)
         cmocka_unit_test(what_was_skipped_is_told_in_stretches),
         cmocka_unit_test(a_pause_is_two_stretches_at_most),
         cmocka_unit_test(an_end_told_before_a_power_cut_outlives_the_word_lost),
+        cmocka_unit_test(an_end_that_a_power_cut_took_from_a_lone_machine_is_run_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

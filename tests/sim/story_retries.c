@@ -175,6 +175,30 @@ static void a_run_lost_in_a_power_cut_is_run_again(void **state)
     story_end(sim);
 }
 
+// Seed 7000011. The agent is killed before the claim of attempt 2 is on disk: only the runner knows of it.
+static void an_attempt_that_no_disk_knows_of_is_not_made_again(void **state)
+{
+    (void)state;
+    struct sim_job hasty = flaky;
+    hasty.retry_delay_ms = 0;
+    for (uint64_t seed = 1; seed <= 12; seed++) {
+        struct sim *sim = story_begin(seed, 1, "2026-09-22 10:00:20");
+        struct sim_node *node = sim->nodes[0];
+        story_define(node, &hasty);
+        story_until(sim, "2026-09-22 10:01:00");
+        for (uint64_t ms = 0; ms < SECONDS(5) && story_starts(sim, "flaky") < 2; ms++)
+            sim_run(sim, 1);
+        expect_attempts(sim, 2);
+        sim_run(sim, seed);
+        sim_node_kill(node);
+        sim_run(sim, 500);
+        sim_node_start(node);
+        sim_run(sim, MINUTES(2));
+        expect_attempts(sim, 3);
+        story_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -186,6 +210,7 @@ int main(void)
         cmocka_unit_test(a_cancel_while_the_owner_is_dead_stops_what_waits),
         cmocka_unit_test(what_was_cancelled_stays_so_after_a_restart),
         cmocka_unit_test(a_run_lost_in_a_power_cut_is_run_again),
+        cmocka_unit_test(an_attempt_that_no_disk_knows_of_is_not_made_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -46,7 +46,7 @@ static void it_is_given_up_after_the_last_attempt(void **state)
     story_end(sim);
 }
 
-// `rm backup`, `add backup` while it runs: the new job owes nothing to the run of the old one.
+// Seed 8100207. `rm backup`, `add backup` while it runs: the new job owes nothing to the run of the old one.
 static void a_job_made_anew_does_not_wait_for_the_old_ones_run(void **state)
 {
     (void)state;

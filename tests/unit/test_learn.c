@@ -75,6 +75,7 @@ static const struct known_due *known_at(int64_t due)
     return known_find(&job->known, &key);
 }
 
+// Seed 8000153. Of an owner that left, the next claim came, but not the verdict of the pause before it.
 static void who_holds_the_job_decides_what_is_to_come(void **state)
 {
     (void)state;
@@ -302,7 +303,7 @@ static void a_cursor_of_before_holding_the_job_hides_nothing_that_is_recent(void
     assert_int_equal(job->slots[0].decided_ms, minute(50) - LEARN_AHEAD_MS);
 }
 
-// Seed 8200317. A broken disk forgot the claims, and the runner remembered one run.
+// Seeds 8100051, 8200317. A broken disk forgot the claims, and the runner remembered one run.
 static void a_run_that_stands_alone_hides_no_due_time_before_it(void **state)
 {
     (void)state;
