@@ -47,6 +47,29 @@ static size_t count_owned(struct job *job, const struct node_id *id)
     return count;
 }
 
+// Whichever way this node stands: it may run the job, it may not, or nobody may.
+static void the_short_way_says_what_the_order_says(void **state)
+{
+    (void)state;
+    static const struct label nobodys[] = {{"role", "none"}};
+    const struct labels selectors[] = {{0}, {storage, 1}, {nobodys, 1}};
+    for (uint8_t i = 0; i < 12; i++)
+        (void)support_room_meet(room, (uint8_t)(OTHER + i), i % 2 ? &selectors[1] : NULL);
+    for (size_t i = 0; i < COUNT_OF(selectors); i++) {
+        struct definition definition = support_definition((const char *[]){"any", "some", "none"}[i]);
+        definition.where = selectors[i];
+        struct job *job = job_of(&definition);
+        size_t others = 0;
+        for (job->life = 1; job->life < 400; job->life += 2) {
+            const struct owner_rank rank = rank_of(job);
+            bool is_another = !rank.nobody_eligible && !node_id_equal(&rank.nodes[0], &room->self.id);
+            assert_int_equal(owner_is_another(&room->jobs, job), is_another);
+            others += is_another;
+        }
+        assert_in_range(others, ((size_t[]){150, 200, 0})[i], ((size_t[]){199, 200, 0})[i]);
+    }
+}
+
 static void who_is_alone_owns_and_keeps_everything(void **state)
 {
     (void)state;
@@ -234,6 +257,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_ROOM_TEST(who_is_alone_owns_and_keeps_everything),
+        SUPPORT_ROOM_TEST(the_short_way_says_what_the_order_says),
         SUPPORT_ROOM_TEST(jobs_are_shared_out_and_three_nodes_keep_each),
         SUPPORT_ROOM_TEST(who_goes_leaves_its_place_to_the_next_and_moves_nothing_else),
         SUPPORT_ROOM_TEST(who_may_not_run_a_job_keeps_it_at_most),

@@ -32,8 +32,10 @@ static struct job *fresh(const struct definition *definition)
 static void follow(void)
 {
     owner_all(&room->takeovers);
-    while (owner_has_work(&room->jobs))
+    while (owner_has_work(&room->jobs)) {
+        room->self.effort.scores = 0; // a new step
         owner_work(&room->takeovers);
+    }
 }
 
 static void who_is_named_first_takes_the_job(void **state)
@@ -134,7 +136,7 @@ static void only_what_bears_on_jobs_is_a_change(void **state)
 static void no_step_takes_longer_than_others_wait_for_a_word(void **state)
 {
     (void)state;
-    enum { JOB_COUNT = 300, NODE_COUNT = 30 };
+    enum { JOB_COUNT = 600, NODE_COUNT = 30 };
     size_t steps = 0;
     for (uint8_t i = 0; i < NODE_COUNT; i++)
         (void)support_room_meet(room, (uint8_t)(OTHER + i), NULL);

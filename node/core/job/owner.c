@@ -113,6 +113,30 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
         ret_rank->nodes[i] = *first.items[i].place.id;
 }
 
+// With the place k in the order, each of the others is one of the k - 1 before: of n nodes, about ln n are
+// drawn.
+bool owner_is_another(struct jobs *jobs, const struct job *job)
+{
+    const struct owner_view *view = owner_view_get(jobs);
+    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    const struct hash key = job_hash_of(job->name, job->life);
+    struct candidate own = {.class = CLASS_KEEPER};
+    if (view->own) {
+        own.class = class_of(job, &reach, view->own);
+        own.place = rendezvous_draw(&key, &view->own->rank);
+    }
+    for (size_t i = 0; i < view->count; i++) {
+        struct candidate other = {.class = class_of(job, &reach, &view->nodes[i])};
+        jobs->self->effort.scores++;
+        if (other.class > MIN_OF(own.class, CLASS_UNSURE))
+            continue;
+        other.place = rendezvous_draw(&key, &view->nodes[i].rank);
+        if (comes_before(&other, &own))
+            return true;
+    }
+    return false;
+}
+
 bool owner_may_keep(const struct jobs *jobs, const struct job *job, const struct node_id *id)
 {
     const struct jobs_reach reach = jobs_reach_of(jobs, job);

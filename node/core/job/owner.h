@@ -16,6 +16,7 @@ enum {
     OWNER_KEEPER_COUNT = 3,    // R: the owner and the next two keep the job's records
     OWNER_SETTLE_MS = 5000,    // after this node came, until when it meets those that were there
     OWNER_STEP_SCORES = 4096,  // (job, node) worked out in one go: a few milliseconds of a small machine
+    OWNER_JOB_SCORES = 4,      // what a job costs beside those
     OWNER_SCORES_PER_MS = 250, // a tenth of what a machine can do
     OWNER_PRINT_SCORES = 100,  // of each member: what it costs to see that it is as before
     OWNER_AGAIN_MS_MAX = 1000,
@@ -44,6 +45,8 @@ struct owners {
 // Who owns and keeps the job, as seen from here; nodes in `without` are thought away.
 void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *without, size_t without_count,
                 struct owner_rank *ret_rank);
+// Does a node that may run the job come before this one? Much cheaper than all of the order.
+bool owner_is_another(struct jobs *jobs, const struct job *job);
 // Stands among the first of the order when nobody is thought dead: it may hold records of the job.
 bool owner_may_keep(const struct jobs *jobs, const struct job *job, const struct node_id *id);
 

@@ -100,5 +100,9 @@ const struct owner_view *owner_view_get(struct jobs *jobs)
     for (const struct directory_node *entry = NULL; (entry = directory_next(&jobs->self->directory, entry));)
         if (!entry->is_revoked && fleet_is_counted(jobs->fleet, &entry->id))
             add(jobs, view, entry);
+    view->own = NULL;
+    for (size_t i = 0; i < view->count; i++)
+        if (node_id_equal(&view->nodes[i].rank.id, &jobs->self->id))
+            view->own = &view->nodes[i];
     return view;
 }

@@ -26,6 +26,7 @@ struct owner_view_node { // counted: heard, not dead, no doubt about its key
 struct owner_view {
     struct owner_view_node *nodes; // owned, by id; what they point to is borrowed
     size_t count, capacity;
+    const struct owner_view_node *own; // among them; NULL: this node does not count
     // What it was made of: where that is the same, so is the view.
     struct owner_view_key {
         uint64_t now_ms, members, directory, returned_ms, clock_error_ms;

@@ -79,7 +79,7 @@ static bool stands_in(const struct takeovers *takeovers, const struct job *job, 
 // Works out whose the job is, and does what follows from it.
 static void follow(struct takeovers *takeovers, struct job *job)
 {
-    struct owner_rank rank;
+    struct owner_rank rank = {0}; // stays empty where it is enough to know that the job is another's
     if (job->is_each) {
         own_each(takeovers, job);
         job->settles = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);
@@ -87,7 +87,8 @@ static void follow(struct takeovers *takeovers, struct job *job)
         schedule_job(takeovers->schedule, job);
         return;
     }
-    owner_rank(takeovers->jobs, job, NULL, 0, &rank);
+    if (job->anew == TAKEOVER_ANEW_RETURN || !owner_is_another(takeovers->jobs, job))
+        owner_rank(takeovers->jobs, job, NULL, 0, &rank);
     explain_nobody(takeovers, job, &rank);
     stall_follow(takeovers->schedule, job); // as long as this node is the one to settle what passed
     bool is_first = rank.count && node_id_equal(&rank.nodes[0], &takeovers->self->id);
@@ -135,16 +136,15 @@ void owner_all(struct takeovers *takeovers)
 void owner_work(struct takeovers *takeovers)
 {
     struct owners *owners = &takeovers->jobs->owners;
-    uint64_t until = takeovers->self->effort.scores + OWNER_STEP_SCORES;
     while (takeovers->self->is_ready && owners->next < owners->end &&
-           takeovers->self->effort.scores < until) {
+           takeovers->self->effort.scores < OWNER_STEP_SCORES) {
         struct job *job = takeovers->jobs->by_index[owners->line[owners->next++]];
         if (!job || !job->is_in_line)
             continue; // it was deleted; perhaps another has its place
         job->is_in_line = false;
         if (job->row)
             follow(takeovers, job);
-        takeovers->self->effort.scores++; // no job is for nothing
+        takeovers->self->effort.scores += OWNER_JOB_SCORES;
     }
     if (owners->next == owners->end)
         owners->next = owners->end = 0;
