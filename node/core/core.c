@@ -82,7 +82,7 @@
 
 enum {
     CORE_HOUSEKEEPING_MS = 1000,
-    CORE_STEP_JOBS = 2048,           // looked after in one go: a millisecond or two
+    CORE_STEP_JOBS = 1024,           // looked after in one go: a millisecond or so
     CORE_KNOWN_KEEP_MS = 600 * 1000, // settled due times stay in memory this long, and at least the newest
     CORE_KNOWN_KEEP_COUNT = 64,
     CORE_CURSOR_MS = 1800 * 1000,              // a cursor that moved is written this often
@@ -381,6 +381,8 @@ static void write_cursors(struct core *core, struct job *job)
 
 static void keep_job(struct core *core, struct job *job)
 {
+    takeover_keep_job(&core->takeovers, job);
+    triggers_look(&core->schedule, job);
     known_forget(&job->known, core->self.wall_ms - CORE_KNOWN_KEEP_MS, CORE_KNOWN_KEEP_COUNT);
     core->house.known_count += job->known.count;
     write_cursors(core, job);
@@ -409,6 +411,7 @@ static void keep_jobs(struct core *core)
 static void keep_house(struct core *core)
 {
     core->housekeeping_ms = core->self.now_ms + CORE_HOUSEKEEPING_MS;
+    takeover_tick(&core->takeovers);
     links_tick(&core->net);
     replication_tick(&core->ledger);
     anti_entropy_tick(&core->ledger);
@@ -551,7 +554,6 @@ static void tick(struct core *core)
     schedule_run_due(&core->schedule);
     run_events_tick(&core->schedule);
     coalesce_tick(&core->runs);
-    takeover_tick(&core->takeovers);
     told_tick(&core->api);
     api_tick(&core->api);
     triggers_tick(&core->schedule);

@@ -82,7 +82,7 @@ static void there_is_no_time_out_but_death(void **state)
     take();
     for (int i = 0; i < 10; i++) {
         support_room_pass(room, TAKEOVER_AGAIN_MS);
-        takeover_tick(&room->takeovers);
+        takeover_keep_job(&room->takeovers, job);
         takeover_flush(&room->takeovers);
         assert_int_equal(job->tenure.role, TENURE_TAKING);
     }

@@ -38,6 +38,12 @@ static const struct effect_write *next_boot_done(void)
     return NULL;
 }
 
+static void keep_house(struct job *job)
+{
+    triggers_look(&room->schedule, job);
+    triggers_keep_house(&room->schedule);
+}
+
 static void a_boot_starts_each_job_once_after_its_delay(void **state)
 {
     (void)state;
@@ -46,11 +52,11 @@ static void a_boot_starts_each_job_once_after_its_delay(void **state)
     triggers_ready(&room->schedule);
     assert_true(job->awaits_boot);
     support_room_pass(room, 5 * MINUTE_MS - 1);
-    triggers_keep_house(&room->schedule);
+    keep_house(job);
     assert_int_equal(job->pending_count, 0);
     assert_null(next_boot_done()); // who is killed now begins anew
     support_room_pass(room, 1);
-    triggers_keep_house(&room->schedule);
+    keep_house(job);
     assert_int_equal(job->pending_count, 1);
     assert_int_equal(job->pending[0].cause, FRAME_BOOT);
     const struct effect_write *done = next_boot_done();
@@ -68,10 +74,10 @@ static void a_boot_job_that_may_not_run_waits_an_hour(void **state)
     room->causes.happenings.boot[0] = 7;
     triggers_ready(&room->schedule);
     support_room_pass(room, 5 * MINUTE_MS + CAUSE_BOOT_MS - 1);
-    triggers_keep_house(&room->schedule);
+    keep_house(job);
     assert_true(job->awaits_boot);
     support_room_pass(room, 1);
-    triggers_keep_house(&room->schedule);
+    keep_house(job);
     assert_false(job->awaits_boot);
     assert_non_null(next_boot_done());
 }

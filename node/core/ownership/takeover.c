@@ -303,24 +303,22 @@ static void look(struct takeovers *takeovers, struct job *job)
 
 void takeover_tick(struct takeovers *takeovers)
 {
-    if (takeovers->self->now_ms < takeovers->again_ms)
-        return;
-    takeovers->again_ms = takeovers->self->now_ms + TAKEOVER_AGAIN_MS;
     takeover_answer_waiting(takeovers, true); // some have waited long enough
-    for (size_t i = 0; i < takeovers->jobs->count; i++) {
-        struct job *job = takeovers->jobs->items[i];
-        for (size_t k = 0; job->tenure.role == TENURE_TAKING && k < job->asked_count; k++)
-            if (!job->asked[k].answered && !fleet_is_gone(takeovers->fleet, &job->asked[k].id))
-                ask_again(takeovers, job, &job->asked[k]);
-        takeover_check(takeovers, job);
-        if (job->retry_ms && takeovers->self->now_ms >= job->retry_ms) {
-            job->retry_ms = 0;
-            owner_job(takeovers->jobs, job);
-        }
-        if (job->look_ms && takeovers->self->now_ms >= job->look_ms) {
-            job->look_ms = 0;
-            look(takeovers, job);
-        }
+}
+
+void takeover_keep_job(struct takeovers *takeovers, struct job *job)
+{
+    for (size_t k = 0; job->tenure.role == TENURE_TAKING && k < job->asked_count; k++)
+        if (!job->asked[k].answered && !fleet_is_gone(takeovers->fleet, &job->asked[k].id))
+            ask_again(takeovers, job, &job->asked[k]);
+    takeover_check(takeovers, job);
+    if (job->retry_ms && takeovers->self->now_ms >= job->retry_ms) {
+        job->retry_ms = 0;
+        owner_job(takeovers->jobs, job);
+    }
+    if (job->look_ms && takeovers->self->now_ms >= job->look_ms) {
+        job->look_ms = 0;
+        look(takeovers, job);
     }
 }
 

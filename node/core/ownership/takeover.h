@@ -143,7 +143,6 @@ struct takeovers {
     size_t unsent_count, unsent_capacity;
     bool is_urgent;    // one of them has had an owner before
     uint64_t flush_ms; // monotonic: they are asked at the latest then, however many jobs are still in line
-    uint64_t again_ms; // monotonic: next look at what is under way
 };
 
 void takeovers_deinit(struct takeovers *takeovers);
@@ -161,7 +160,9 @@ void takeover_drop(struct takeovers *takeovers, struct job *job);
 void takeover_drop_all(struct takeovers *takeovers);
 // A node returned, and may have promised to others: what is owned or being taken is taken anew.
 void takeover_again(struct takeovers *takeovers);
-void takeover_tick(struct takeovers *takeovers); // after every event; looks once a second
+void takeover_tick(struct takeovers *takeovers); // each second
+// Each second too, and not for all jobs in one step: asks again, tries again, looks again.
+void takeover_keep_job(struct takeovers *takeovers, struct job *job);
 // It is asked about the job, which this node is taking.
 bool takeover_asks(const struct job *job, const struct node_id *id);
 // Message TAKEN; false: malformed.

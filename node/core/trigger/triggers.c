@@ -153,8 +153,7 @@ static void look_at(struct schedule *schedule, struct job *job, uint16_t trigger
     }
 }
 
-// The job is owned here: makes of what happened whatever is not known yet.
-static void look_at_job(struct schedule *schedule, struct job *job)
+void triggers_look(struct schedule *schedule, struct job *job)
 {
     if (!schedule->self->is_ready || !job->row || !job->waits)
         return;
@@ -172,13 +171,11 @@ void triggers_tick(struct schedule *schedule)
         return;
     happenings->look_ms = 0;
     for (size_t i = 0; i < schedule->jobs->count; i++)
-        look_at_job(schedule, schedule->jobs->items[i]);
+        triggers_look(schedule, schedule->jobs->items[i]);
 }
 
 void triggers_keep_house(struct schedule *schedule)
 {
-    schedule->causes->happenings.look_ms = schedule->self->now_ms;
-    triggers_tick(schedule);
     if (schedule->causes->happenings.is_boot_new)
         end_boot(schedule);
 }
@@ -189,6 +186,6 @@ void triggers_take_up(struct schedule *schedule, struct job *job)
         recovery_of_due(schedule, job, &job->known.items[i]);
     coalesce_write_verdicts(schedule->runs, job->name);
     orders_take_up(schedule, job->name);
-    look_at_job(schedule, job);
+    triggers_look(schedule, job);
     ends_offer_again(schedule->causes, job);
 }
