@@ -411,37 +411,51 @@ static bool is_expired(const struct table *table, const struct table_record *rec
     return record->expires_ms && record->expires_ms <= table->pruned_ms;
 }
 
-static void drop_where(struct table *table,
+static void drop_where(struct table *table, struct table_job *job,
                        bool (*should_drop)(const struct table *, const struct table_record *))
 {
-    struct tree_node *node = tree_find_first(&table->records);
-    while (node) {
-        struct table_record *record = (struct table_record *)(void *)node;
-        struct record_id id = record->id;
-        if (should_drop(table, record))
-            drop(table, record);
-        node = tree_find_after(&table->records, &id);
+    struct table_record *record = job->records;
+    while (record) {
+        bool is_dropped = should_drop(table, record);
+        if (is_dropped)
+            drop(table, record); // others may go with it
+        record = is_dropped ? job->records : record->next;
     }
 }
 
-static void drop_empty_jobs(struct table *table)
+static void prune_job(struct table *table, struct table_job *job)
 {
-    struct tree_node *node = tree_find_first(&table->jobs);
+    const struct table_job_key key = table_job_get_key(job);
+    drop_where(table, job, is_old); // a lifted pause goes before the resume that lifts it
+    drop_where(table, job, is_expired);
+    if (!job->records && !job->is_changed) {
+        tree_remove(&table->jobs, &key);
+        table_job_free(job);
+    }
+}
+
+static void prune_orders(struct table *table)
+{
+    struct tree_node *node = tree_find_first(&table->orders);
     while (node) {
-        struct table_job *job = (struct table_job *)(void *)node;
-        struct table_job_key key = table_job_get_key(job);
-        node = tree_find_after(&table->jobs, &key);
-        if (!job->records && !job->is_changed) {
-            tree_remove(&table->jobs, &key);
-            table_job_free(job);
-        }
+        struct table_record *record = ((struct table_order *)(void *)node)->record;
+        node = tree_find_after(&table->orders, &record->id);
+        if (is_expired(table, record))
+            drop(table, record);
     }
 }
 
 void table_prune(struct table *table, int64_t wall_ms)
 {
     table->pruned_ms = MAX_OF(table->pruned_ms, wall_ms - wall_ms % HOUR_MS);
-    drop_where(table, is_old); // a lifted pause goes before the resume that lifts it
-    drop_where(table, is_expired);
-    drop_empty_jobs(table);
+    if (!table->pruning) {
+        prune_orders(table);
+        table->pruning = (struct table_job *)(void *)tree_find_first(&table->jobs);
+    }
+    for (size_t i = 0; table->pruning && i < TABLE_PRUNE_COUNT; i++) {
+        struct table_job *job = table->pruning;
+        const struct table_job_key key = table_job_get_key(job);
+        table->pruning = (struct table_job *)(void *)tree_find_after(&table->jobs, &key);
+        prune_job(table, job);
+    }
 }

@@ -25,6 +25,8 @@ struct table_order {
     struct arena arena;
 };
 
+enum { TABLE_PRUNE_COUNT = 512 };
+
 struct table {
     struct tree records; // struct table_record, by record id
     struct tree jobs;    // struct table_job, by name
@@ -32,6 +34,7 @@ struct table {
     struct fingerprint live;
     uint64_t generation;            // rises with every change of what is live or permitted
     int64_t pruned_ms;              // what expires by then is gone and stays gone
+    struct table_job *pruning;      // the next to be pruned; NULL: all were
     struct envelope_group verified; // whose records tend to come together
     struct table_job *changed_first, *changed_last;
     struct record_queue changed_orders;
@@ -78,7 +81,8 @@ int table_submit(struct table *table, const struct authority_log *log, struct by
 void table_recheck(struct table *table, const struct authority_log *log);
 // Forgets what expired (orders a day after their window, pauses a day after their end) and superseded
 // records older than 35 days. Rounded down to the full hour, so that nodes whose clocks differ a little
-// forget together. Call it at start and every few minutes, with a trusted clock only.
+// forget together. Call it at start and every few minutes, with a trusted clock only. One call sees to
+// TABLE_PRUNE_COUNT jobs: call it again soon while `pruning` says that some are left.
 void table_prune(struct table *table, int64_t wall_ms);
 
 // --- asking ---

@@ -408,6 +408,12 @@ static void keep_jobs(struct core *core)
         core->jobs.known_count = core->house.known_count;
 }
 
+static void prune(struct core *core)
+{
+    table_prune(&core->self.table, clock_old_ms(&core->self));
+    intake_follow(&core->intake);
+}
+
 static void keep_house(struct core *core)
 {
     core->housekeeping_ms = core->self.now_ms + CORE_HOUSEKEEPING_MS;
@@ -426,8 +432,7 @@ static void keep_house(struct core *core)
     keep_jobs(core);
     if (core->self.now_ms / CORE_HOUSEKEEPING_MS % 60 == 0) {
         retention_tick(&core->ledger);
-        table_prune(&core->self.table, clock_old_ms(&core->self));
-        intake_follow(&core->intake);
+        prune(core);
     }
 }
 
@@ -562,6 +567,8 @@ static void tick(struct core *core)
         keep_house(core);
     else if (core->house.left_count)
         keep_jobs(core);
+    else if (core->self.table.pruning)
+        prune(core);
 }
 
 void core_step(struct core *core, const struct event *event)
@@ -602,7 +609,7 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_now_ms = MIN_OF(fleet_deadline_ms(core), discovery_deadline_ms(&core->net));
     if (core->self.is_ready)
         *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(core->housekeeping_ms, runs_deadline_ms(&core->runs)));
-    if (core->house.left_count)
+    if (core->house.left_count || core->self.table.pruning)
         *ret_now_ms = core->self.now_ms;
     if (core->self.is_ready)
         *ret_now_ms = MIN_OF(*ret_now_ms, causes_deadline_ms(&core->causes));

@@ -418,6 +418,22 @@ static void pruning_forgets_the_superseded_and_changes_nothing_else(void **state
     support_record_deinit(&pause);
 }
 
+static void a_large_table_is_pruned_in_pieces(void **state)
+{
+    (void)state;
+    char name[NAME_ROOM];
+    for (size_t i = 0; i <= TABLE_PRUNE_COUNT; i++) {
+        snprintf(name, sizeof name, "job-%zu", i);
+        support_table_take(&fx, support_pause_until(&fx, name, SUPPORT_WALL_MS + HOUR));
+    }
+    table_prune(&fx.table, SUPPORT_WALL_MS + 2 * DAY);
+    assert_int_equal(fx.table.records.count, 1);
+    assert_non_null(fx.table.pruning);
+    table_prune(&fx.table, SUPPORT_WALL_MS + 2 * DAY);
+    assert_int_equal(fx.table.records.count, 0);
+    assert_null(fx.table.pruning);
+}
+
 static void a_pause_with_an_end_is_forgotten_a_day_after_it(void **state)
 {
     (void)state;
@@ -638,6 +654,7 @@ int main(void)
         TEST(an_order_is_an_element_of_its_own),
         TEST(an_order_is_forgotten_a_day_after_its_window),
         TEST(pruning_forgets_the_superseded_and_changes_nothing_else),
+        TEST(a_large_table_is_pruned_in_pieces),
         TEST(a_pause_with_an_end_is_forgotten_a_day_after_it),
         TEST(pausing_an_unknown_job_is_refused),
         TEST(an_edit_of_what_changed_meanwhile_is_refused),
