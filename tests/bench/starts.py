@@ -105,8 +105,8 @@ def highest_rate_of_quartz(table, build, mark):
     return peer and highest_rate(lambda count: quartz.run(peer, mark, count, observe), quartz.RATES)
 
 
-def median_ms(result):
-    return result.late_us[len(result.late_us) // 2] / 1000 if result.late_us else float("inf")
+def late_ms(result, percent):
+    return result.late_us[len(result.late_us) * percent // 100] / 1000 if result.late_us else float("inf")
 
 
 def measure(table, rounds, build):
@@ -122,7 +122,8 @@ def measure(table, rounds, build):
         for name, results, value_of, unit, goal in (
                 ("1,000 jobs of every second: runs", many, lambda result: result.rate, "/s", "1,000 /s"),
                 ("1,000 jobs of every second: CPU of a run", many, lambda result: result.cpu_us, "us", "<= 1.1"),
-                ("200 jobs of every second: late p50", few, median_ms, "ms", "<= 0.25"),
+                ("200 jobs of every second: late p50", few, lambda result: late_ms(result, 50), "ms", "<= 0.25"),
+                ("200 jobs of every second: late p99", few, lambda result: late_ms(result, 99), "ms", "<= 0.25"),
                 ("200 jobs of every second: CPU of a run", few, lambda result: result.cpu_us, "us", "")):
             table.add(name, *(result and value_of(result) for result in results), unit, goal)
     ours, bare = pair(highest_rate)
