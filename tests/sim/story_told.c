@@ -228,9 +228,9 @@ static void one_failing_job_silences_no_other_alert(void **state)
     story_delete(sim->nodes[0], "backup");
     sim_run(sim, MINUTES(50));
     for (size_t i = 0; i < sim->node_count; i++)
-        assert_string_equal(status(sim->nodes[i]).text,
-                            "job alert: poll ended more than 60 times in an hour: "
-                            "what follows is passed over; `katydid runs alert`\n");
+        assert_non_null(strstr(
+            status(sim->nodes[i]).text,
+            "poll ended more than 60 times in an hour: what follows is passed over; `katydid runs alert`"));
     sim_run(sim, MINUTES(11));
     for (size_t i = 0; i < sim->node_count; i++)
         assert_int_equal(status(sim->nodes[i]).count, 0);

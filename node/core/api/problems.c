@@ -286,11 +286,11 @@ static void find_complaints(const struct api *api, uint64_t asked_ms, struct fou
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
         const char *problem = jobs_complaint(api->jobs, job), *name = name_short_job(job->name);
-        if (!problem && job->row && job->told_ms >= asked_ms)
-            problem = job->told_trouble;
+        bool is_told = !problem && job->row && job->told_ms >= asked_ms; // and may be a lie, with its advice
+        problem = is_told ? job->told_trouble : problem;
         if (!problem)
             continue;
-        snprintf(reason, sizeof reason, "%s", problem);
+        snprintf(reason, sizeof reason, "%s%s", is_told ? "another node says: " : "", problem);
         name_trim(reason);
         if (problem == jobs_zone_problem(api->jobs, job))
             snprintf(text, sizeof text, "%s", problem);

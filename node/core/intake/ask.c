@@ -168,8 +168,7 @@ static void tell_latest(struct intake *intake, const struct node_id *to, const s
         *one = (struct message_latest){
             .due_ms = job->last.due_ms, .status = job->last.status, .trouble = trouble ? trouble : ""};
         snprintf(one->job, sizeof one->job, "%s", job->name);
-        if (told.latest_count < ASK_LATEST_COUNT &&
-            !trouble) // there is room for one of these, and few have one
+        if (told.latest_count < ASK_LATEST_COUNT && !trouble) // a message has room for one trouble
             continue;
         tell(intake, &question, &told);
         told.latest_count = 0;

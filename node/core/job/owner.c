@@ -113,8 +113,7 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
         ret_rank->nodes[i] = *first.items[i].place.id;
 }
 
-// With the place k in the order, each of the others is one of the k - 1 before: of n nodes, about ln n are
-// drawn.
+// Who has place k of n finds somebody before it after n / k draws: ln n on average.
 bool owner_is_another(struct jobs *jobs, const struct job *job)
 {
     const struct owner_view *view = owner_view_get(jobs);
