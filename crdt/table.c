@@ -181,6 +181,8 @@ static int add_to_job(struct table *table, struct table_record *record, const st
 
     settle_job(table, job);
     const struct table_record *kept = table_find_record(table, &id);
+    if (kept && kept->kind == TABLE_RECORD_DEFINITION)
+        mark_job(table, job); // one that is superseded had its due times too
     return kept && kept->is_live ? 0 : TABLE_SUPERSEDED;
 }
 

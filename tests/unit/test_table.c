@@ -524,6 +524,17 @@ static void changes_are_told_once_per_name(void **state)
     assert_null(table_take_changed_job(&fx.table));
 }
 
+// Seed 1220003232. Its schedule had due times, and somebody has to say what became of them.
+static void a_definition_that_comes_after_its_successor_is_a_change(void **state)
+{
+    (void)state;
+    support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 3));
+    assert_non_null(table_take_changed_job(&fx.table));
+    assert_int_equal(support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 1)),
+                     TABLE_SUPERSEDED);
+    assert_ptr_equal(table_take_changed_job(&fx.table), job("backup"));
+}
+
 static void only_definitions_asked_for_of_late_stay_decoded(void **state)
 {
     enum { COUNT = TABLE_JOB_DECODED_COUNT_MAX + 10 };
@@ -661,6 +672,7 @@ int main(void)
         TEST(a_stamp_from_the_future_is_refused),
         TEST(the_seventeenth_open_pause_is_refused_but_merged),
         TEST(changes_are_told_once_per_name),
+        TEST(a_definition_that_comes_after_its_successor_is_a_change),
         TEST(only_definitions_asked_for_of_late_stay_decoded),
         TEST(jobs_are_walked_in_name_order),
         TEST(a_restored_table_is_the_same_table),
