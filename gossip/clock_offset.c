@@ -44,7 +44,7 @@ static int ascending(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-int64_t clock_offset_median_ms(const struct clock_offset *const *offsets, size_t count)
+int64_t clock_offset_median_ms(const struct clock_offset *const *offsets, size_t count, int64_t near_ms)
 {
     int64_t *values = base_alloc(count + 1, sizeof *values);
     size_t known = 0;
@@ -54,5 +54,5 @@ int64_t clock_offset_median_ms(const struct clock_offset *const *offsets, size_t
     qsort(values, known, sizeof *values, ascending);
     int64_t low = known ? values[(known - 1) / 2] : 0, high = known ? values[known / 2] : 0;
     free(values);
-    return llabs(low) <= llabs(high) ? low : high;
+    return llabs(low - near_ms) <= llabs(high - near_ms) ? low : high;
 }

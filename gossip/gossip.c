@@ -578,7 +578,7 @@ void gossip_forget_clocks(struct gossip *gossip)
         gossip->members.nodes[i]->clock = (struct clock_offset){0};
 }
 
-struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider)
+struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider, int64_t near_ms)
 {
     const struct members *members = &gossip->members;
     const struct members_node *self = members_find(members, &members->self);
@@ -603,7 +603,7 @@ struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider)
     clock.peer_count = count;
     if (count && !is_outsider && (!any_kept || (self && self->clock_kept)))
         offsets[count++] = &own;
-    clock.offset_ms = clock_offset_median_ms(offsets, count);
+    clock.offset_ms = clock_offset_median_ms(offsets, count, near_ms);
     free(offsets);
     return clock;
 }

@@ -182,8 +182,8 @@ struct gossip_clock {
 
 // The median of heard peers who trust their clocks: of those that a time source keeps right where there are
 // any. This node is one of them, with an offset of zero, unless `is_outsider` or they have a source and it
-// has none; of two values in the middle the one nearer to zero counts.
-struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider);
+// has none; of two values in the middle the one nearer to `near_ms` counts.
+struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider, int64_t near_ms);
 // Our own wall clock was set: what was measured before says nothing any more.
 void gossip_forget_clocks(struct gossip *gossip);
 

@@ -254,6 +254,30 @@ static void clocks_that_agree_are_right_enough_whatever_their_kernels_say(void *
     }
 }
 
+// Seed 1220001034. It took the one nearer to what its own clock showed, and undid all that it knew.
+static void who_has_no_clock_believes_of_two_others_the_one_that_its_disk_agrees_with(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(89, 3, NOON);
+    const struct sim_job pulse = {.name = "pulse", .every_ms = SECONDS(20), .work = {"for=300"}};
+    story_define(sim->nodes[0], &pulse);
+    sim_run(sim, MINUTES(3));
+    struct sim_node *lost = story_owner(sim, "pulse"), *behind = story_other(sim, lost);
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_set_time_source(sim->nodes[i], false);
+    sim_node_power_cut(lost);
+    sim_node_step_clock(behind, -(int64_t)HOURS(2));
+    sim_node_step_clock(lost, -sim_wall_ms(sim) + 1000);
+    sim_run(sim, SECONDS(50));
+    sim_node_switch_on(lost);
+    for (int i = 0; i < 60; i++) {
+        sim_run(sim, SECONDS(1));
+        if (lost->core && lost->core->self.is_ready)
+            assert_true(lost->core->self.wall_ms > sim_wall_ms(sim) - (int64_t)MINUTES(5));
+    }
+    story_end(sim);
+}
+
 // --- clocks that jump, and machines that sleep ---
 
 static void all_step(struct sim *sim, int64_t by_ms)
@@ -362,6 +386,7 @@ int main(void)
         cmocka_unit_test(a_step_back_fires_nothing_twice),
         cmocka_unit_test(too_strict_a_job_says_how_wrong_the_clocks_may_be),
         cmocka_unit_test(clocks_that_agree_are_right_enough_whatever_their_kernels_say),
+        cmocka_unit_test(who_has_no_clock_believes_of_two_others_the_one_that_its_disk_agrees_with),
         cmocka_unit_test(a_step_forward_is_caught_up_once),
         cmocka_unit_test(a_sleep_is_no_different_from_a_step),
         cmocka_unit_test(a_fleet_that_steps_back_fires_nothing_twice),

@@ -78,11 +78,12 @@ static void the_median_ignores_the_unknown_and_the_liar(void **state)
         {.offset_ms = 3, .known = true}, {.offset_ms = -2, .known = true}, {.offset_ms = 1, .known = true}};
     struct clock_offset liar = {.offset_ms = 86400000, .known = true}, unknown = {.offset_ms = -86400000};
     const struct clock_offset *all[] = {&good[0], &liar, &unknown, &good[1], &good[2]};
-    assert_int_equal(clock_offset_median_ms(all, COUNT_OF(all)), 1);
-    assert_int_equal(clock_offset_median_ms(all, 0), 0);
+    assert_int_equal(clock_offset_median_ms(all, COUNT_OF(all), 0), 1);
+    assert_int_equal(clock_offset_median_ms(all, 0, 0), 0);
     const struct clock_offset own = {.known = true}, *two[] = {&liar, &own}, *behind[] = {&own, &good[1]};
-    assert_int_equal(clock_offset_median_ms(two, 2), 0); // of two in the middle the one nearer to zero
-    assert_int_equal(clock_offset_median_ms(behind, 2), 0);
+    assert_int_equal(clock_offset_median_ms(two, 2, 0), 0); // of two in the middle the one nearer to zero
+    assert_int_equal(clock_offset_median_ms(two, 2, 80000000), liar.offset_ms);
+    assert_int_equal(clock_offset_median_ms(behind, 2, 0), 0);
 }
 
 int main(void)

@@ -153,12 +153,22 @@ static void correct(struct intake *intake, int64_t correction_ms)
     fleet_dirty(intake->fleet); // whoever waits for a due time waits for another time of this clock
 }
 
+// Of two in the middle that are both far from a clock that is not trusted, that clock cannot choose: the time
+// that this node goes by does, which is where its disk ends unless it has heard better.
+static struct gossip_clock others_of(const struct intake *intake)
+{
+    const struct clock *clock = &intake->self->clock;
+    const struct gossip_clock others = gossip_clock(intake->fleet->gossip, clock->is_distrusted, 0);
+    bool is_lost = clock->is_distrusted && llabs(others.offset_ms) > CLOCK_FAR_MS;
+    return is_lost ? gossip_clock(intake->fleet->gossip, true, clock->correction_ms) : others;
+}
+
 static bool is_asked(const struct intake *intake, const struct gossip_clock *others)
 {
     struct node_id other;
     bool is_alone = !fleet_list(intake->fleet, UINT64_MAX, &other, 1);
     // Of two that differ one may have a time source, and that is heard a little later.
-    bool is_far = llabs(gossip_clock(intake->fleet->gossip, true).offset_ms) > CLOCK_FAR_MS;
+    bool is_far = llabs(gossip_clock(intake->fleet->gossip, true, 0).offset_ms) > CLOCK_FAR_MS;
     bool are_all =
         fleet_is_settled(intake->fleet) && !others->unmeasured_count && (!is_far || others->offset_ms);
     return is_alone || are_all || others->peer_count >= CLOCK_ASK_COUNT ||
@@ -232,14 +242,14 @@ static void undo_unborn(struct intake *intake)
 void clock_judge(struct intake *intake)
 {
     struct clock *clock = &intake->self->clock;
-    struct gossip_clock others = gossip_clock(intake->fleet->gossip, clock->is_distrusted);
+    struct gossip_clock others = others_of(intake);
     tell_step(intake);
     if (clock->ask_until_ms && is_asked(intake, &others))
         end_asking(intake);
     if (clock->ask_until_ms && clock->is_begun) // until then it is as it was
         return;
     clock->offset_ms = others.offset_ms;
-    clock->apart_ms = gossip_clock(intake->fleet->gossip, true).offset_ms;
+    clock->apart_ms = gossip_clock(intake->fleet->gossip, true, 0).offset_ms;
     clock->peer_count = others.peer_count;
     judge(intake, &others);
     if (clock->is_begun) // before, nothing is done by it
@@ -255,7 +265,7 @@ void clock_tick(struct intake *intake)
     const struct clock *clock = &intake->self->clock;
     if (!clock->ask_until_ms)
         return;
-    struct gossip_clock others = gossip_clock(intake->fleet->gossip, clock->is_distrusted);
+    struct gossip_clock others = others_of(intake);
     if (!is_asked(intake, &others))
         return;
     if (clock->correction_ms || llabs(others.offset_ms) > CLOCK_FAR_MS)
@@ -390,7 +400,7 @@ static void was_set(struct intake *intake, int64_t step_ms)
     clock->was_set = true;
     if (!intake->self->is_ready)
         return;
-    struct gossip_clock others = gossip_clock(intake->fleet->gossip, clock->is_distrusted);
+    struct gossip_clock others = others_of(intake);
     gossip_forget_clocks(intake->fleet->gossip);
     if (!others.peer_count && !others.unmeasured_count && !clock->correction_ms)
         return;
