@@ -265,6 +265,27 @@ static void a_verdict_that_may_be_undone_settles_nothing(void **state)
     is_settled(1);
 }
 
+// Seed 559: its own cursor was of a false time, and the verdict that led there is undone.
+static void what_was_decided_in_a_false_time_settles_nothing(void **state)
+{
+    (void)state;
+    const struct definition definition = defined();
+    struct event_row row = {.kind = EVENT_ROW_CURSOR, .signer = room->self.id};
+    row.is.cursor = (struct ledger_cursor){
+        .job = "main/backup", .life = 1, .schedule_version = 1, .decided_ms = minute(OVER + 660)};
+    job = support_room_job(room, &definition);
+    job->slots[0].decided_ms = row.is.cursor.decided_ms;
+    support_room_take(room, support_delete(&room->paper, &room->paper.alice, "backup", 2, OVER * MINUTE_MS));
+    follow();
+    past_learn(&room->intake, &row);
+    struct answer *answer = look();
+    past_answered(&room->intake, answer);
+    assert_int_equal(room->answers.count, 1); // the others are asked
+    past_answered(&room->intake, answer);
+    is_verdict(0, LEDGER_MISSED, 1, OVER);
+    is_settled(1);
+}
+
 // Seed 69: its disk was put back to before that life began, and nobody passes on what is deleted.
 static void an_own_claim_of_a_life_that_is_unknown_here_is_closed(void **state)
 {
@@ -300,6 +321,7 @@ int main(void)
         TEST(a_run_that_goes_on_is_waited_for),
         TEST(a_deleted_job_has_missed_what_came_before_its_end),
         TEST(who_is_not_first_waits_a_minute_for_each_before_it),
+        TEST(what_was_decided_in_a_false_time_settles_nothing),
         TEST(a_verdict_that_may_be_undone_settles_nothing),
         TEST(an_own_claim_of_a_life_that_is_unknown_here_is_closed),
     };

@@ -86,6 +86,13 @@ static int64_t last_end_ms(const struct table_job *row, uint64_t life, bool is_e
     return *ret_is_unheard ? later_life_ms(row, life) : end_ms;
 }
 
+// What was decided far beyond the end was so in a false time, by verdicts that are undone with it.
+static void raise_decided(struct past_item *item, size_t trigger, int64_t decided_ms)
+{
+    if (decided_ms - CLOCK_BACK_MS <= item->until_ms)
+        item->decided_ms[trigger] = MAX_OF(item->decided_ms[trigger], decided_ms);
+}
+
 static void note(struct intake *intake, const struct past_item *shape, const struct job *job)
 {
     struct past_item item = *shape;
@@ -101,7 +108,7 @@ static void note(struct intake *intake, const struct past_item *shape, const str
     for (size_t i = 0; i < item.trigger_count; i++) {
         item.decided_ms[i] = item.since_ms;
         if (is_present && i < job->slot_count)
-            item.decided_ms[i] = MAX_OF(item.since_ms, job->slots[i].decided_ms);
+            raise_decided(&item, i, job->slots[i].decided_ms);
     }
     item.noted_ms = intake->self->now_ms;
     item.look_ms = intake->self->now_ms + PAST_FIRST_MS;
@@ -226,6 +233,6 @@ void past_learn(struct intake *intake, const struct event_row *row)
         return;
     bool is_end = cursor->decided_ms == item->until_ms;
     if (is_own || is_end)
-        item->decided_ms[cursor->trigger] = MAX_OF(item->decided_ms[cursor->trigger], cursor->decided_ms);
+        raise_decided(item, cursor->trigger, cursor->decided_ms);
     item->is_closed[cursor->trigger] |= is_end;
 }
