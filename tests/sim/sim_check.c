@@ -32,6 +32,7 @@ enum {
 
 void sim_check_deinit(struct sim_check *check)
 {
+    free(check->lies);
     free(check->starts);
     free(check->holds);
     sim_heard_deinit(&check->heard);

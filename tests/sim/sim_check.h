@@ -51,6 +51,12 @@ struct sim_hold { // what a node has to do with a job
     uint64_t lost_ms;  // true time when it last gave it up
 };
 
+struct sim_lie { // a claim that was made up
+    struct ledger_occurrence occurrence;
+    size_t node;
+    uint64_t at_ms; // true time
+};
+
 struct sim_check {
     struct sim_start *starts; // owned, in the order they began
     size_t start_count, start_capacity;
@@ -66,6 +72,8 @@ struct sim_check {
     struct sim_heard heard; // who was up together with whom
     struct sim_hold *holds; // owned; by job, then node
     size_t hold_count;
+    struct sim_lie *lies; // owned
+    size_t lie_count, lie_capacity;
 };
 
 void sim_check_deinit(struct sim_check *check);

@@ -11,6 +11,7 @@
 #include "proto/ledger.h"
 #include "proto/limits.h"
 #include "proto/message.h"
+#include "tests/sim/sim_check.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -84,6 +85,9 @@ void sim_liar_claim(struct sim_node *liar, const struct sim_node *to, const stru
     if (node_id_is_zero(&made.epoch.node))
         made.epoch.node = liar->identity->id;
     memset(&made.definition, 1, sizeof made.definition);
+    struct sim_check *check = liar->sim->check;
+    *APPEND(check->lies, check->lie_count, check->lie_capacity) =
+        (struct sim_lie){made.occurrence, liar->index, liar->sim->now_ms};
     ledger_claims_encode(&made, 1, &body);
     keep(liar, to, ENVELOPE_CLAIM, &body);
 }

@@ -231,6 +231,20 @@ static bool have_all_forgotten(const struct sim *sim)
     return have_all;
 }
 
+// Seed 1240001599. A liar that begins anew finds its lie on its disk and believes it, as any node does what
+// it signed. Where a false time was undone just before that due time, it then owns the job and leaves a gap.
+static bool is_hidden_by_liar(const struct sim *sim, const char *name, int64_t due_ms)
+{
+    const int64_t gap_ms = 15000; // claims lie no further ahead
+    for (size_t i = 0; sim->check->is_time_unknown && i < sim->check->lie_count; i++) {
+        const struct sim_lie *lie = &sim->check->lies[i];
+        if (strcmp(lie->occurrence.job, name) == 0 && due_ms < lie->occurrence.due_ms &&
+            lie->occurrence.due_ms - due_ms <= gap_ms && sim->nodes[lie->node]->up_ms > lie->at_ms)
+            return true;
+    }
+    return false;
+}
+
 static void judge(struct sim *sim, const struct sim_node *node, const char *name,
                   struct sim_outcomes *outcomes)
 {
@@ -245,8 +259,8 @@ static void judge(struct sim *sim, const struct sim_node *node, const char *name
             continue; // no node, no due time of its own
         if (is_each(sim, name) && !outcome->row_count && !has_heard_of(sim, node, outcome->version))
             continue;
-        if (!outcome->row_count &&
-            (sim_outcome_is_forgotten(sim, outcome->due_ms) || have_all_forgotten(sim)))
+        if (!outcome->row_count && (sim_outcome_is_forgotten(sim, outcome->due_ms) ||
+                                    have_all_forgotten(sim) || is_hidden_by_liar(sim, name, outcome->due_ms)))
             continue;
         // Nobody closes a claim that may be held yet, of a schedule that is over (past.h).
         if (is_open && outcome->is_of_liar && outcome->due_ms + LIE_MS > sim_wall_ms(sim))
