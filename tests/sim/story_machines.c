@@ -52,6 +52,17 @@ static void a_disk_put_back_goes_on_as_the_same_machine(void **state)
     }
 }
 
+// It claims the next due time of "each", tells the others, and loses power; then its saved disk is put back.
+static void forget_next_claim(struct sim_node *node)
+{
+    while (!jobs_find(&node->core->jobs, "main/each")->pending_count)
+        sim_run(node->sim, 100);
+    sim_run(node->sim, 500);
+    sim_node_power_cut(node);
+    sim_disk_restore(&node->disk);
+    sim_run(node->sim, SECONDS(5));
+}
+
 // The others tell it of a claim it knows nothing of, by a schedule that is over.
 static void what_a_disk_put_back_had_claimed_is_closed(void **state)
 {
@@ -63,13 +74,7 @@ static void what_a_disk_put_back_had_claimed_is_closed(void **state)
     story_define(sim->nodes[0], &each);
     sim_run(sim, MINUTES(1));
     sim_disk_save(&node->disk);
-    const struct job *job = jobs_find(&node->core->jobs, "main/each");
-    while (!job->pending_count)
-        sim_run(sim, 100);
-    sim_run(sim, 500);
-    sim_node_power_cut(node);
-    sim_disk_restore(&node->disk);
-    sim_run(sim, SECONDS(5));
+    forget_next_claim(node);
     each.every_ms = SECONDS(30);
     story_define(sim->nodes[0], &each);
     sim_run(sim, SECONDS(20));
@@ -98,12 +103,7 @@ static void what_a_disk_put_back_had_claimed_by_a_schedule_it_never_hears_of_is_
         each.every_ms = SECONDS(25);
         story_define(sim->nodes[0], &each);
         sim_run(sim, SECONDS(30));
-        while (!jobs_find(&node->core->jobs, "main/each")->pending_count)
-            sim_run(sim, 100);
-        sim_run(sim, 500);
-        sim_node_power_cut(node);
-        sim_disk_restore(&node->disk);
-        sim_run(sim, SECONDS(5));
+        forget_next_claim(node);
         each.every_ms = SECONDS(30);
         if (seed % 3 == 2)
             story_delete(sim->nodes[0], "each");

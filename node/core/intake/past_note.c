@@ -155,7 +155,7 @@ static bool has_gap(struct intake *intake, struct table_job *row, const struct j
 static void note_unheard(struct intake *intake, const struct table_job *row, const char *name)
 {
     const struct directory_node *self = directory_find(&intake->self->directory, &intake->self->id);
-    struct past_item item = {.life = PAST_UNHEARD, .since_ms = self ? self->admitted_ms : 0};
+    struct past_item item = {.life = PAST_UNHEARD, .since_ms = self ? directory_node_joined_ms(self) : 0};
     snprintf(item.job, sizeof item.job, "%s", name);
     for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
         item.until_ms = MAX_OF(item.until_ms, stamp_wall_ms(record->stamp));

@@ -9,7 +9,8 @@
 // uncertainty of the measurement) away from the median of the others. The median counts nodes that a time
 // source keeps right where there are any, else all that are trusted, and this node among them while it is
 // one; of two values in the middle the one nearer to our own counts, so that of two nodes that differ neither
-// condemns itself for nothing.
+// condemns itself for nothing. Where both are far from a clock that is not trusted, it is the one nearer to
+// the time that this node goes by.
 //
 //             evidence against it                evidence is gone, or a person vouches
 //   trusted ----------------------> not trusted --------------------------------------> trusted

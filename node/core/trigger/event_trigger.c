@@ -52,30 +52,6 @@ static bool fits(const struct schedule *schedule, const struct job *job, uint16_
            name_fits(trigger->name, item->name) && is_from(schedule, trigger, item);
 }
 
-struct listening {                        // of one trigger, at one look
-    const struct event_set_item **events; // owned
-    struct event_fate_item *items;        // owned
-    size_t count;
-};
-
-static void listen(struct schedule *schedule, struct job *job, uint16_t trigger, struct listening *ret)
-{
-    const struct event_set *set = &schedule->self->events;
-    ret->events = base_alloc(set->count + 1, sizeof *ret->events);
-    ret->items = base_alloc(set->count + 1, sizeof *ret->items);
-    ret->count = 0;
-    for (size_t i = 0; i < set->count; i++) {
-        const struct event_set_item *item = set->items[i];
-        if (!fits(schedule, job, trigger, item) ||
-            barred_is(schedule, job, trigger, stamp_wall_ms(item->stamp)))
-            continue;
-        ret->events[ret->count] = item;
-        ret->items[ret->count++] = (struct event_fate_item){
-            .at_ms = stamp_wall_ms(item->stamp),
-            .is_started = cause_is_known(schedule->causes, job, trigger, &item->id.hash)};
-    }
-}
-
 // What the ledger knows of this trigger: when it last started, and how many did lately.
 static struct event_fate_rules rules_of(const struct schedule *schedule, const struct job *job,
                                         uint16_t index)
@@ -94,6 +70,40 @@ static struct event_fate_rules rules_of(const struct schedule *schedule, const s
     }
     rules.room = most - MIN_OF(cause_count_lately(schedule->causes, job, index), most);
     return rules;
+}
+
+struct listening {                        // of one trigger, at one look
+    const struct event_set_item **events; // owned
+    struct event_fate_item *items;        // owned
+    size_t count;
+    int64_t look_ms; // wall: when one that waits may start; INT64_MAX: none waits
+};
+
+static void listening_deinit(struct listening *heard)
+{
+    free(heard->events);
+    free(heard->items);
+}
+
+// The events that fit, each with its fate.
+static void listen(struct schedule *schedule, struct job *job, uint16_t trigger, struct listening *ret)
+{
+    const struct event_set *set = &schedule->self->events;
+    ret->events = base_alloc(set->count + 1, sizeof *ret->events);
+    ret->items = base_alloc(set->count + 1, sizeof *ret->items);
+    ret->count = 0;
+    for (size_t i = 0; i < set->count; i++) {
+        const struct event_set_item *item = set->items[i];
+        if (!fits(schedule, job, trigger, item) ||
+            barred_is(schedule, job, trigger, stamp_wall_ms(item->stamp)))
+            continue;
+        ret->events[ret->count] = item;
+        ret->items[ret->count++] = (struct event_fate_item){
+            .at_ms = stamp_wall_ms(item->stamp),
+            .is_started = cause_is_known(schedule->causes, job, trigger, &item->id.hash)};
+    }
+    const struct event_fate_rules rules = rules_of(schedule, job, trigger);
+    ret->look_ms = event_fate_judge(ret->items, ret->count, &rules, schedule->self->wall_ms);
 }
 
 static void write_stretch(struct schedule *schedule, struct job *job, uint16_t trigger)
@@ -209,16 +219,13 @@ static void close_blocked(struct schedule *schedule, struct job *job, uint16_t t
         schedule_is_possible(schedule, job))
         return;
     listen(schedule, job, trigger, &heard);
-    const struct event_fate_rules rules = rules_of(schedule, job, trigger);
-    (void)event_fate_judge(heard.items, heard.count, &rules, schedule->self->wall_ms);
     for (size_t i = 0; i < heard.count; i++) {
         const struct known_key key = cause_key(schedule->causes, job, trigger, &heard.events[i]->id.hash);
         enum event_fate fate = heard.items[i].fate;
         if ((fate == EVENT_FATE_STARTS || fate == EVENT_FATE_WAITS) && is_expiring(schedule, heard.events[i]))
             schedule_close(schedule, job, &key, job->stall->status, job->stall->reason);
     }
-    free(heard.events);
-    free(heard.items);
+    listening_deinit(&heard);
 }
 
 void event_trigger_look(struct schedule *schedule, struct job *job, uint16_t trigger)
@@ -235,16 +242,13 @@ void event_trigger_look(struct schedule *schedule, struct job *job, uint16_t tri
     if (!schedule->self->events.count && !slot->trouble && !is_unwritten(slot))
         return;
     listen(schedule, job, trigger, &heard);
-    const struct event_fate_rules rules = rules_of(schedule, job, trigger);
-    int64_t look_ms = event_fate_judge(heard.items, heard.count, &rules, schedule->self->wall_ms);
-    if (look_ms != INT64_MAX)
+    if (heard.look_ms != INT64_MAX)
         causes_look_at(schedule->causes,
-                       schedule->self->now_ms + (uint64_t)(look_ms - schedule->self->wall_ms) + 1);
+                       schedule->self->now_ms + (uint64_t)(heard.look_ms - schedule->self->wall_ms) + 1);
     settle_lost(schedule, job, trigger, &heard);
     tell_capped(schedule, job, trigger, &heard);
     for (size_t i = 0; i < heard.count; i++)
         if (heard.items[i].fate == EVENT_FATE_STARTS)
             (void)occur_once(schedule, job, trigger, &heard.events[i]->id.hash);
-    free(heard.events);
-    free(heard.items);
+    listening_deinit(&heard);
 }
