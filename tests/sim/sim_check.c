@@ -89,6 +89,12 @@ static struct sim_hold *hold_of(struct sim *sim, const char *job, size_t node)
     return name < sim->jobs->name_count ? &check->holds[name * sim->node_count + node] : NULL;
 }
 
+bool sim_check_has_owned_since(struct sim *sim, const char *job, size_t node, uint64_t since_ms)
+{
+    const struct sim_hold *hold = hold_of(sim, job, node);
+    return hold && (hold->is_owner || hold->lost_ms > since_ms);
+}
+
 // Of its own, so that a mistake in the one that is checked shows.
 static int compare_epochs(const struct ledger_epoch *a, const struct ledger_epoch *b)
 {

@@ -104,6 +104,7 @@ void sim_check_jobs_died(struct sim *sim, struct sim_node *node);
 // The last start of a job on any node; NULL: none.
 const struct sim_start *sim_check_last_start(const struct sim *sim, const char *name);
 const struct sim_start *sim_check_find_start(const struct sim *sim, const struct run_id *run);
+bool sim_check_has_owned_since(struct sim *sim, const char *job, size_t node, uint64_t since_ms);
 // Its due time had not come: a clock was ahead.
 bool sim_check_was_false(const struct sim *sim, const struct sim_start *start);
 

@@ -233,13 +233,14 @@ static bool have_all_forgotten(const struct sim *sim)
 
 // Seed 1240001599. A liar that begins anew finds its lie on its disk and believes it, as any node does what
 // it signed. Where a false time was undone just before that due time, it then owns the job and leaves a gap.
-static bool is_hidden_by_liar(const struct sim *sim, const char *name, int64_t due_ms)
+static bool is_hidden_by_liar(struct sim *sim, const char *name, int64_t due_ms)
 {
     const int64_t gap_ms = 15000; // claims lie no further ahead
     for (size_t i = 0; sim->check->is_time_unknown && i < sim->check->lie_count; i++) {
         const struct sim_lie *lie = &sim->check->lies[i];
         if (strcmp(lie->occurrence.job, name) == 0 && due_ms < lie->occurrence.due_ms &&
-            lie->occurrence.due_ms - due_ms <= gap_ms && sim->nodes[lie->node]->up_ms > lie->at_ms)
+            lie->occurrence.due_ms - due_ms <= gap_ms && sim->nodes[lie->node]->up_ms > lie->at_ms &&
+            sim_check_has_owned_since(sim, name, lie->node, lie->at_ms))
             return true;
     }
     return false;
