@@ -154,6 +154,15 @@ class Procedures(story.Story):
         self.one.run("key", "grant", "carl", "--expires", "never")
         self.wait_outcome("report", "ok")
 
+    def test_an_ended_key_is_named_until_it_is_closed(self):
+        def named():
+            return [line for line in self.one.status()["problems"] if "operator carl has ended" in line]
+        self.one.operator("carl", "--expires", "never")
+        self.one.run("key", "grant", "carl", "--expires", "in 2s")
+        fleet.wait_until(named, 30, "the term is over")
+        self.type(re.search("`(.*?)`", named()[0]).group(1))
+        self.assertEqual((self.states()["carl"], named()), ("revoked", []))
+
 
 if __name__ == "__main__":
     story.main()

@@ -146,32 +146,47 @@ static void find_copies(const struct api *api, struct found *found)
 }
 
 // Who is told in time renews a term, or takes the jobs over.
+static void find_ending(const struct api *api, const struct authority_log_operator *operator_,
+                        struct found *found)
+{
+    int64_t left_ms = operator_->grants[operator_->grant_count - 1].not_after_ms - api->self->wall_ms;
+    size_t jobs = 0;
+    char text[PROBLEMS_TEXT_ROOM];
+    if (left_ms < 0 || left_ms > PROBLEMS_TERM_MS)
+        return;
+    for (size_t k = 0; k < api->jobs->count; k++)
+        jobs += api->jobs->items[k]->row && node_id_equal(&api->jobs->items[k]->signer, &operator_->id);
+    snprintf(text, sizeof text,
+             "%zu job%s of operator %.63s end with their term, in %lld h: `katydid key grant %.63s --expires "
+             "TIME`",
+             jobs, jobs == 1 ? "" : "s", operator_->name, (long long)(left_ms / 3600000), operator_->name);
+    if (jobs)
+        add_problem(found, text);
+}
+
+// No node can tell a record that was dated back from one that was long on its way. So an ended key is said
+// until a revocation has named which of its records there are.
 static void find_terms(const struct api *api, struct found *found)
 {
-    for (size_t i = 0; i < api->self->authority.operator_count; i++) {
-        const struct authority_log_operator *operator_ = &api->self->authority.operators[i];
-        int64_t left_ms = operator_->grants[operator_->grant_count - 1].not_after_ms - api->self->wall_ms;
-        size_t jobs = 0;
-        char text[256];
-        if (!operator_->is_revoked && clock_is_sure(api->self) &&
-            permission_is_postdated(&api->self->authority, &operator_->id, api->self->wall_ms)) {
+    const struct authority_log *log = &api->self->authority;
+    for (size_t i = 0; i < log->operator_count; i++) {
+        const struct authority_log_operator *operator_ = &log->operators[i];
+        char text[PROBLEMS_TEXT_ROOM] = "";
+        if (operator_->is_revoked)
+            continue;
+        if (clock_is_sure(api->self) && permission_is_postdated(log, &operator_->id, api->self->wall_ms))
             snprintf(text, sizeof text,
                      "the term of operator %.63s was granted under a clock far ahead and does not hold: "
                      "`katydid key grant %.63s --expires TIME`",
                      operator_->name, operator_->name);
+        else if (permission_has_ended(log, &operator_->id, api->self->wall_ms))
+            snprintf(text, sizeof text,
+                     "the term of operator %.63s has ended: `katydid key revoke %.63s --adopt` closes it, so "
+                     "that nothing can be dated back into it; `key grant` renews it",
+                     operator_->name, operator_->name);
+        if (text[0])
             add_problem(found, text);
-        }
-        if (operator_->is_revoked || left_ms < 0 || left_ms > PROBLEMS_TERM_MS)
-            continue;
-        for (size_t k = 0; k < api->jobs->count; k++)
-            jobs += api->jobs->items[k]->row && node_id_equal(&api->jobs->items[k]->signer, &operator_->id);
-        snprintf(
-            text, sizeof text,
-            "%zu job%s of operator %.63s end with their term, in %lld h: `katydid key grant %.63s --expires "
-            "TIME`",
-            jobs, jobs == 1 ? "" : "s", operator_->name, (long long)(left_ms / 3600000), operator_->name);
-        if (jobs)
-            add_problem(found, text);
+        find_ending(api, operator_, found);
     }
 }
 
