@@ -456,6 +456,7 @@ static void jobs_without_an_anchor_do_not_start_at_once(void **state)
         anchors_ms[i] = set.jobs[i].definition.triggers[0].anchor_ms;
         assert_in_range(anchors_ms[i], NOW_MS / 1000 * 1000 - (i == 2 ? 60000 : 1000), NOW_MS);
         assert_int_equal(anchors_ms[i], again.jobs[i].definition.triggers[0].anchor_ms);
+        assert_int_equal(anchors_ms[i] % 10, 0);
         for (size_t k = 0; k < i; k++)
             assert_int_not_equal(anchors_ms[i] % 1000, anchors_ms[k] % 1000);
     }

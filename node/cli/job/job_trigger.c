@@ -8,7 +8,10 @@
 #include "node/core/calendar/shorthand.h"
 #include "node/core/calendar/trigger_error.h"
 
-enum { PHASE_SPAN_MS = 60 * 1000 };
+enum {
+    PHASE_SPAN_MS = 60 * 1000,
+    PHASE_STEP_MS = 10, // a few that are due together share their wake-ups, which are a fifth of a run's cost
+};
 
 const char *job_trigger_name(enum definition_trigger_kind kind)
 {
@@ -49,8 +52,8 @@ static int64_t choose_anchor_ms(const struct job_reading *reading, uint64_t peri
     static const struct node_id everywhere; // the same on all nodes
     char job[NAME_JOB_ROOM];
     name_join_job(reading->definition->namespace_name, reading->definition->name, job);
-    return reading->context->now_ms / 1000 * 1000 -
-           due_offset_ms(MIN_OF(period_ms, PHASE_SPAN_MS), job, &everywhere);
+    int64_t offset_ms = due_offset_ms(MIN_OF(period_ms, PHASE_SPAN_MS), job, &everywhere);
+    return reading->context->now_ms / 1000 * 1000 - offset_ms / PHASE_STEP_MS * PHASE_STEP_MS;
 }
 
 // "@every 5m" and "@reboot" stand where an expression does and are triggers of other kinds.
