@@ -24,8 +24,7 @@ enum control_request_kind {
     CONTROL_AUTHORITY, // genesis and authority entries from from_number on, then node records: reply.record
     CONTROL_PUT, // take these signed records: one reply.put each; with `follow` at once, as more are to come:
                  // who hears the answer to a later one without it knows that all are durable
-    CONTROL_JOBS, // reply.job each, by name; with `names` those alone, in this order, as CONTROL_JOB tells
-                  // them
+    CONTROL_JOBS, // reply.job each, by name; with `names` what is signed of those alone, in this order
     CONTROL_JOB,  // one; of a deleted name its life alone
     CONTROL_RUNS,
     CONTROL_LOGS, // of `run`, or of the last run of `job`

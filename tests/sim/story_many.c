@@ -9,6 +9,9 @@
 #include "proto/bytes.h"
 #include "proto/ids.h"
 
+#include <stdio.h>
+#include <string.h>
+
 enum { LOOK_MS = 100 };
 
 // How long until it is so, looked at now and then: with so many nodes a look costs more than what happens.
@@ -120,6 +123,36 @@ static void two_thousand_jobs_given_to_one_of_twenty_are_soon_at_all(void **stat
     assert_in_range(soon, 4, 5);
 }
 
+struct listing {
+    char last[NAME_JOB_ROOM];
+    size_t count;
+};
+
+static void list_job(const struct control_reply *reply, void *context)
+{
+    struct listing *listing = context;
+    if (reply->kind != CONTROL_REPLY_JOB)
+        return;
+    assert_true(strcmp(listing->last, reply->is.job.job) < 0);
+    snprintf(listing->last, sizeof listing->last, "%s", reply->is.job.job);
+    listing->count++;
+}
+
+// To name their owners is jobs times nodes of work.
+static void thousands_of_jobs_are_listed_in_many_steps(void **state)
+{
+    size_t count = 3000;
+    struct listing listing = {0};
+    struct sim *sim = story_begin(1, 20, "2026-09-22 10:00:00");
+    (void)state;
+    story_define_many(sim->nodes[0], count);
+    (void)wait_for(sim, story_all_are_owned, &count);
+    story_ask(sim->nodes[1], &(struct control_request){.kind = CONTROL_JOBS, .job = "", .run = ""}, list_job,
+              &listing);
+    assert_int_equal(listing.count, count);
+    story_end(sim);
+}
+
 // Whether the node left somebody out; the world fails when a due time has no outcome there.
 static bool tells_all(struct sim_node *node, const char *job)
 {
@@ -160,6 +193,7 @@ int main(void)
         cmocka_unit_test(a_clock_that_seems_to_waver_is_told_of_once),
         cmocka_unit_test(what_is_stale_costs_no_check),
         cmocka_unit_test(two_thousand_jobs_given_to_one_of_twenty_are_soon_at_all),
+        cmocka_unit_test(thousands_of_jobs_are_listed_in_many_steps),
         cmocka_unit_test(any_of_a_hundred_tells_all_runs_and_whether_somebody_was_left_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -44,6 +44,11 @@ static const struct support_heard *ask_names(const char *const *names, size_t co
     return ask((struct control_request){.kind = CONTROL_JOBS, .names = names, .name_count = count});
 }
 
+static const struct control_job *shown(const char *job)
+{
+    return &ask((struct control_request){.kind = CONTROL_JOB, .job = job, .local = true})->replies[0].is.job;
+}
+
 static void jobs_that_are_named_come_in_that_order_and_nobody_is_asked(void **state)
 {
     (void)state;
@@ -81,7 +86,6 @@ static void of_a_deleted_job_only_its_life_is_told(void **state)
 static void a_due_time_within_a_blackout_is_not_the_next(void **state)
 {
     (void)state;
-    static const char *const names[] = {"main/backup"};
     static const struct definition_trigger hourly = {
         .kind = DEFINITION_EVERY, .period_ms = HOUR_MS, .anchor_ms = SUPPORT_WALL_MS};
     static const struct definition_blackout night = {.from_ms = SUPPORT_WALL_MS + 1,
@@ -91,15 +95,14 @@ static void a_due_time_within_a_blackout_is_not_the_next(void **state)
     definition.blackouts = &night;
     definition.blackout_count = 1;
     (void)support_room_job(room, &definition);
-    assert_int_equal(ask_names(names, 1)->replies[0].is.job.next_ms, SUPPORT_WALL_MS + 3 * HOUR_MS);
+    assert_int_equal(shown("main/backup")->next_ms, SUPPORT_WALL_MS + 3 * HOUR_MS);
 }
 
 // --- how it went last ---
 
 static enum ledger_status last_status(void)
 {
-    static const char *const names[] = {"main/backup"};
-    return ask_names(names, 1)->replies[0].is.job.last_status;
+    return shown("main/backup")->last_status;
 }
 
 static void tell_latest(enum ledger_status status, int64_t after_ms)

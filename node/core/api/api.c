@@ -177,7 +177,7 @@ void api_tick(struct api *api)
         [ANSWER_WAITING] = api_look_again,  [ANSWER_POLLING] = api_logs_more,
         [ANSWER_DRAINING] = api_drain_more, [ANSWER_REJOINING] = api_rejoin_more,
         [ANSWER_MEETING] = api_leave_met,   [ANSWER_HANDING_OVER] = api_leave_handed_over,
-        [ANSWER_LEAVING] = api_leave_more,
+        [ANSWER_LEAVING] = api_leave_more,  [ANSWER_LISTING] = api_jobs_done,
     };
     for (size_t i = api->answers->count; i-- > 0;) {
         struct answer *answer = api->answers->items[i];

@@ -14,6 +14,8 @@
 #include "proto/control.h"
 #include "proto/ids.h"
 
+#include <stdio.h>
+
 enum {
     ANSWER_LIST_MAX = 64,      // conflicts or pauses shown of one job
     ANSWER_BLACKOUT_MAX = 100, // blackouts that are looked past
@@ -67,48 +69,67 @@ static struct jobs_last last_of(const struct job *job)
     return is_told || is_worse ? job->told : job->last;
 }
 
-static void reply_job(struct api *api, uint64_t client, const struct job *job, bool whole)
+struct signed_records { // of a job, beside its definition
+    struct bytes conflicts[ANSWER_LIST_MAX], pauses[ANSWER_LIST_MAX];
+};
+
+// What operators signed of a job: its definition, and where there is room for them, conflicts and pauses.
+static struct control_reply signed_of(const struct job *job, struct signed_records *room)
+{
+    struct control_reply reply = {.kind = CONTROL_REPLY_JOB};
+    struct control_job *out = &reply.is.job;
+    *out = (struct control_job){.job = job->name,
+                                .life = job->life,
+                                .version = job->row->active->version,
+                                .paused = job->is_paused,
+                                .definition = table_record_bytes(job->row->active),
+                                .conflicts = room ? room->conflicts : NULL,
+                                .pauses = room ? room->pauses : NULL};
+    for (const struct table_record *record = NULL; room && out->conflict_count < ANSWER_LIST_MAX &&
+                                                   (record = table_job_next_conflict(job->row, record));)
+        room->conflicts[out->conflict_count++] = table_record_bytes(record);
+    for (const struct table_record *record = NULL;
+         room && out->pause_count < ANSWER_LIST_MAX && (record = table_job_next_pause(job->row, record));)
+        room->pauses[out->pause_count++] = table_record_bytes(record);
+    return reply;
+}
+
+static void reply_job(struct api *api, uint64_t client, const struct job *job, struct signed_records *room)
 {
     const struct jobs_last last = last_of(job);
-    struct table_job *row = job->row;
     struct names keepers = {0};
-    struct bytes conflicts[ANSWER_LIST_MAX], pauses[ANSWER_LIST_MAX];
     struct owner_rank rank;
     char blackout[BLACKOUT_TEXT_ROOM];
     owner_rank(api->jobs, job, NULL, 0, &rank);
     blackout_tell(job, api->self->wall_ms, blackout);
     const char *trouble = jobs_complaint(api->jobs, job);
-    struct control_reply reply = {.kind = CONTROL_REPLY_JOB};
+    struct control_reply reply = signed_of(job, room);
     struct control_job *out = &reply.is.job;
-    *out = (struct control_job){.job = job->name,
-                                .life = job->life,
-                                .version = row->active->version,
-                                .paused = job->is_paused,
-                                .running = job->live > 0,
-                                .definition = table_record_bytes(row->active),
-                                .owner = name_rank(api, &rank, &keepers),
-                                .keepers = keepers.list,
-                                .keeper_count = keepers.count,
-                                .next_ms = next_due_ms(api, job),
-                                .last_due_ms = last.due_ms,
-                                .last_status = last.status,
-                                .conflicts = conflicts,
-                                .pauses = pauses,
-                                .problem = trouble ? trouble : blackout};
-    for (const struct table_record *record = NULL;
-         whole && out->conflict_count < ANSWER_LIST_MAX && (record = table_job_next_conflict(row, record));)
-        conflicts[out->conflict_count++] = table_record_bytes(record);
-    for (const struct table_record *record = NULL;
-         whole && out->pause_count < ANSWER_LIST_MAX && (record = table_job_next_pause(row, record));)
-        pauses[out->pause_count++] = table_record_bytes(record);
+    out->running = job->live > 0;
+    out->owner = name_rank(api, &rank, &keepers);
+    out->keepers = keepers.list;
+    out->keeper_count = keepers.count;
+    out->next_ms = next_due_ms(api, job);
+    out->last_due_ms = last.due_ms;
+    out->last_status = last.status;
+    out->problem = trouble ? trouble : blackout;
     answer_reply(api->answers, client, &reply);
 }
 
+// Each is ranked among all nodes, so a step tells some of them; the answer keeps the name of the last.
 void api_jobs_done(struct api *api, struct answer *answer)
 {
-    for (size_t i = 0; i < api->jobs->count; i++)
-        if (api->jobs->items[i]->row)
-            reply_job(api, answer->client, api->jobs->items[i], false);
+    uint64_t *scores = &api->self->effort.scores, most = *scores + OWNER_STEP_SCORES;
+    size_t at = jobs_count_up_to(api->jobs, answer->job);
+    for (; at < api->jobs->count && *scores < most; at++, *scores += OWNER_JOB_SCORES)
+        if (api->jobs->items[at]->row)
+            reply_job(api, answer->client, api->jobs->items[at], NULL);
+    if (at < api->jobs->count) {
+        snprintf(answer->job, sizeof answer->job, "%s", api->jobs->items[at - 1]->name);
+        answer->stage = ANSWER_LISTING;
+        answer->poll_ms = api->self->now_ms;
+        return;
+    }
     answer_last(api->answers, answer->client, 0, "%s", "");
     answer_end(api->answers, answer);
 }
@@ -137,15 +158,18 @@ static void reply_dead_life(struct api *api, uint64_t client, const char *name)
     answer_reply(api->answers, client, &reply);
 }
 
-// Somebody is about to change them and does not care how they went: nobody else is asked.
+// Somebody is about to change them and does not care whose they are or how they went.
 static void reply_named(struct api *api, uint64_t client, const struct control_request *request)
 {
+    struct signed_records room;
     for (size_t i = 0; i < request->name_count; i++) {
         const struct job *job = jobs_find(api->jobs, request->names[i]);
-        if (job && job->row)
-            reply_job(api, client, job, true);
-        else
+        if (!job || !job->row) {
             reply_dead_life(api, client, request->names[i]);
+            continue;
+        }
+        struct control_reply reply = signed_of(job, &room);
+        answer_reply(api->answers, client, &reply);
     }
     answer_last(api->answers, client, 0, "%s", "");
 }
@@ -169,9 +193,10 @@ void api_job(struct api *api, uint64_t client, const struct control_request *req
 
 void api_job_done(struct api *api, struct answer *answer)
 {
+    struct signed_records room;
     struct job *job = find_or_refuse(api, answer->client, answer->job);
     if (job) {
-        reply_job(api, answer->client, job, true);
+        reply_job(api, answer->client, job, &room);
         answer_last(api->answers, answer->client, 0, "%s", "");
     }
     answer_end(api->answers, answer);

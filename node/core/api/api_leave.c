@@ -42,22 +42,15 @@ static void set_drained(struct api *api, bool drained)
     fleet_dirty(api->fleet);
 }
 
-// Somebody else could own the job, so it will be taken.
-static bool may_move(struct api *api, const struct job *job)
+// Somebody else could own a job of this drained node, so it will be taken.
+static bool may_move(struct api *api)
 {
-    struct owner_rank rank;
-    if (job->tenure.role != TENURE_OWNER || job->is_each)
-        return false;
-    owner_rank(api->jobs, job, &api->self->id, 1, &rank);
-    return !rank.nobody_eligible;
-}
-
-static size_t count_moving(struct api *api)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < api->jobs->count; i++)
-        count += api->jobs->items[i]->row && may_move(api, api->jobs->items[i]);
-    return count;
+    for (size_t i = 0; i < api->jobs->count; i++) {
+        const struct job *job = api->jobs->items[i];
+        if (job->row && job->tenure.role == TENURE_OWNER && !job->is_each && owner_is_another(api->jobs, job))
+            return true;
+    }
+    return false;
 }
 
 void api_drain(struct api *api, uint64_t client, const struct control_request *request)
@@ -82,7 +75,7 @@ void api_drain_more(struct api *api, struct answer *answer)
         return;
     }
     coalesce_write_all(api->runs);
-    if (count_moving(api) || api->runs->count || api->runs->end_count) {
+    if (may_move(api) || api->runs->count || api->runs->end_count) {
         answer->poll_ms = api->self->now_ms + ANSWER_DRAIN_POLL_MS;
         return;
     }

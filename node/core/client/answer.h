@@ -24,6 +24,7 @@ enum answer_stage {
     ANSWER_FOLLOWING,    // the log's run lives: what it says is passed on
     ANSWER_WAITING,      // for the run an order asked for; asked again now and then
     ANSWER_POLLING,      // a log is followed whose run lives on another node; asked again each second
+    ANSWER_LISTING,      // jobs are told, some in each step
     ANSWER_STORING,      // for records to be durable
     ANSWER_DRAINING,     // until nothing is owned and nothing runs here
     ANSWER_REJOINING,    // until somebody answers where a person said

@@ -82,6 +82,13 @@ struct job *jobs_find(const struct jobs *jobs, const char *name)
     return found ? jobs->items[at] : NULL;
 }
 
+size_t jobs_count_up_to(const struct jobs *jobs, const char *name)
+{
+    bool found;
+    size_t at = position(jobs, name, &found);
+    return at + found;
+}
+
 static uint32_t take_index(struct jobs *jobs, struct job *job)
 {
     while (jobs->free_index < jobs->index_count && jobs->by_index[jobs->free_index])

@@ -174,8 +174,9 @@ struct jobs_reach {
 };
 
 void jobs_deinit(struct jobs *jobs);
-struct job *jobs_find(const struct jobs *jobs, const char *name); // NULL: none
-struct job *jobs_get(struct jobs *jobs, const char *name);        // makes an empty one where there is none
+struct job *jobs_find(const struct jobs *jobs, const char *name);   // NULL: none
+struct job *jobs_get(struct jobs *jobs, const char *name);          // makes an empty one where there is none
+size_t jobs_count_up_to(const struct jobs *jobs, const char *name); // items that do not come after the name
 // Lets go of a job that is deleted and of which nothing runs here. `job` may be gone afterwards.
 void jobs_forget_if_gone(struct jobs *jobs, struct job *job);
 
