@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/bytes.h"
+
 static bool address_is_mapped(const uint8_t ip[16])
 {
     static const uint8_t prefix[12] = {[10] = 0xff, [11] = 0xff};
@@ -101,22 +103,13 @@ static bool address_read_ipv4(const char **text, uint8_t ip[4])
     return true;
 }
 
-static int address_hex_digit(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 // One to four hexadecimal digits.
 static bool address_read_group(const char **text, uint8_t out[2])
 {
     unsigned value = 0;
     size_t count = 0;
-    for (; count < 4 && address_hex_digit(**text) >= 0; count++, ++*text)
-        value = value << 4 | (unsigned)address_hex_digit(**text);
+    for (; count < 4 && hex_digit(**text) >= 0; count++, ++*text)
+        value = value << 4 | (unsigned)hex_digit(**text);
     out[0] = (uint8_t)(value >> 8);
     out[1] = (uint8_t)value;
     return count > 0;
@@ -155,7 +148,7 @@ static bool address_read_ipv6(const char **text, uint8_t ip[16])
         return false;
     if (strncmp(c, "::", 2) == 0) {
         c += 2;
-        if (address_hex_digit(*c) >= 0 && !address_read_groups(&c, true, tail, &tail_size))
+        if (hex_digit(*c) >= 0 && !address_read_groups(&c, true, tail, &tail_size))
             return false;
         if (head_size + tail_size > 14) // "::" stands for one group at least
             return false;
@@ -201,6 +194,14 @@ bool address_parse(const char *text, uint16_t default_port, struct address *ret)
 bool address_equal(const struct address *a, const struct address *b)
 {
     return a->ip_size == b->ip_size && a->port == b->port && memcmp(a->ip, b->ip, a->ip_size) == 0;
+}
+
+bool address_is_among(const struct address *address, const struct address *list, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (address_equal(&list[i], address))
+            return true;
+    return false;
 }
 
 bool address_is_unicast(const struct address *address)

@@ -24,6 +24,7 @@ void address_print(const struct address *address, char out[ADDRESS_TEXT_ROOM]);
 // where no port follows.
 bool address_parse(const char *text, uint16_t default_port, struct address *ret) WARN_UNUSED;
 bool address_equal(const struct address *a, const struct address *b);
+bool address_is_among(const struct address *address, const struct address *list, size_t count);
 // True for what a single machine can be reached at: not 0.0.0.0, ::, multicast or broadcast.
 bool address_is_unicast(const struct address *address);
 

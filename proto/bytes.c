@@ -55,8 +55,7 @@ void buffer_add_text(struct buffer *buffer, const char *text)
 static void buffer_add_number(struct buffer *buffer, uint64_t value, size_t size)
 {
     uint8_t bytes[8];
-    for (size_t i = 0; i < size; i++)
-        bytes[i] = (uint8_t)(value >> (8 * i));
+    bytes_store(value, bytes, size);
     buffer_add(buffer, bytes, size);
 }
 
@@ -115,10 +114,7 @@ struct bytes reader_bytes(struct reader *reader, size_t size)
 static uint64_t reader_number(struct reader *reader, size_t size)
 {
     struct bytes taken = reader_bytes(reader, size);
-    uint64_t value = 0;
-    for (size_t i = 0; i < taken.size; i++)
-        value |= (uint64_t)taken.data[i] << (8 * i);
-    return value;
+    return bytes_load(taken.data, taken.size);
 }
 
 uint8_t reader_u8(struct reader *reader)
@@ -166,7 +162,7 @@ void hex_encode(const void *data, size_t size, char *out)
     out[2 * size] = 0;
 }
 
-static int hex_digit(char c)
+int hex_digit(char c)
 {
     if (c >= '0' && c <= '9')
         return c - '0';

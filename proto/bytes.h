@@ -29,6 +29,22 @@ struct bytes bytes_of_text(const char *text); // without the terminating zero
 bool bytes_equal(struct bytes a, struct bytes b);
 int bytes_compare(struct bytes a, struct bytes b); // <0, 0, >0; a prefix sorts first
 
+// A number of up to 8 bytes where there is known to be room for it. Inline: sums and hashes do this by the
+// million.
+static inline uint64_t bytes_load(const uint8_t *from, size_t size)
+{
+    uint64_t value = 0;
+    for (size_t i = 0; i < size; i++)
+        value |= (uint64_t)from[i] << (8 * i);
+    return value;
+}
+
+static inline void bytes_store(uint64_t value, uint8_t *to, size_t size)
+{
+    for (size_t i = 0; i < size; i++)
+        to[i] = (uint8_t)(value >> (8 * i));
+}
+
 void buffer_deinit(struct buffer *buffer); // safe on a zeroed one; zeroes it
 void buffer_clear(struct buffer *buffer);  // size 0, memory kept
 void buffer_add(struct buffer *buffer, const void *data, size_t size);
@@ -49,6 +65,7 @@ void reader_copy(struct reader *reader, void *out, size_t size); // zeroes `out`
 struct bytes reader_bytes(struct reader *reader, size_t size);   // a view into the input; empty when short
 bool reader_is_done(const struct reader *reader);                // all read, nothing missing
 
+int hex_digit(char c); // its value, of either case; -1: it is none
 // Lower-case hexadecimal. `out` has room for 2 * size + 1 characters.
 void hex_encode(const void *data, size_t size, char *out);
 // Exactly 2 * size hex digits (either case); false otherwise and `out` is untouched.

@@ -24,20 +24,13 @@ _Static_assert((int)DATAGRAM_FIRST_OVERHEAD_SIZE ==
 
 // --- ciphers ---
 
-static void nonce_of(uint64_t sequence, uint8_t ret_nonce[crypto_aead_chacha20poly1305_IETF_NPUBBYTES])
-{
-    memset(ret_nonce, 0, 4);
-    for (size_t i = 0; i < 8; i++)
-        ret_nonce[4 + i] = (uint8_t)(sequence >> (8 * i));
-}
-
 // Appends `plain` encrypted, authenticating with it the header that begins in `out` at `start`.
 static void seal_numbered(struct buffer *out, size_t start, const uint8_t key[DATAGRAM_KEY_SIZE],
                           uint64_t sequence, struct bytes plain)
 {
-    uint8_t nonce[crypto_aead_chacha20poly1305_IETF_NPUBBYTES], sealed[LIMIT_DATAGRAM_SIZE_MAX];
+    uint8_t nonce[crypto_aead_chacha20poly1305_IETF_NPUBBYTES] = {0}, sealed[LIMIT_DATAGRAM_SIZE_MAX];
     unsigned long long size;
-    nonce_of(sequence, nonce);
+    bytes_store(sequence, nonce + 4, 8);
     crypto_aead_chacha20poly1305_ietf_encrypt(sealed, &size, plain.data, plain.size, out->data + start,
                                               out->size - start, NULL, nonce, key);
     buffer_add(out, sealed, (size_t)size);
@@ -46,35 +39,43 @@ static void seal_numbered(struct buffer *out, size_t start, const uint8_t key[DA
 static bool open_numbered(struct bytes header, struct bytes sealed, const uint8_t key[DATAGRAM_KEY_SIZE],
                           uint64_t sequence, uint8_t *out)
 {
-    uint8_t nonce[crypto_aead_chacha20poly1305_IETF_NPUBBYTES];
-    nonce_of(sequence, nonce);
+    uint8_t nonce[crypto_aead_chacha20poly1305_IETF_NPUBBYTES] = {0};
+    bytes_store(sequence, nonce + 4, 8);
     return crypto_aead_chacha20poly1305_ietf_decrypt(out, NULL, NULL, sealed.data, sealed.size, header.data,
                                                      header.size, nonce, key) == 0;
 }
 
 // The same for hellos; the nonce is the last part of the header.
-static void seal_hello(struct buffer *out, size_t start, const uint8_t key[DATAGRAM_KEY_SIZE],
-                       struct bytes plain)
+static void seal_hello(const struct datagram_local *local, struct datagram_peer *peer, struct bytes plain,
+                       struct buffer *out, size_t start)
 {
-    uint8_t sealed[MAX_OF(QUESTION_PLAIN_SIZE, ANSWER_PLAIN_SIZE) + DATAGRAM_TAG_SIZE];
+    uint8_t key[DATAGRAM_KEY_SIZE],
+        sealed[MAX_OF(QUESTION_PLAIN_SIZE, ANSWER_PLAIN_SIZE) + DATAGRAM_TAG_SIZE];
     unsigned long long size;
     assert(plain.size + DATAGRAM_TAG_SIZE <= sizeof sealed);
+    datagram_local_key(local, peer, NULL, DATAGRAM_SENDING, key);
     crypto_aead_xchacha20poly1305_ietf_encrypt(sealed, &size, plain.data, plain.size, out->data + start,
                                                out->size - start, NULL,
                                                out->data + out->size - DATAGRAM_NONCE_SIZE, key);
+    sodium_memzero(key, sizeof key);
     buffer_add(out, sealed, (size_t)size);
 }
 
-static bool open_hello(const struct datagram_local *local, struct datagram_peer *peer, struct bytes packet,
-                       size_t header_size, uint8_t *out)
+// `peer`: whom the header names; NULL: nobody we know.
+static int open_hello(const struct datagram_local *local, struct datagram_peer *peer, struct bytes packet,
+                      size_t header_size, uint8_t *out)
 {
     uint8_t key[DATAGRAM_KEY_SIZE];
+    if (!peer)
+        return DATAGRAM_UNKNOWN_PEER;
     datagram_local_key(local, peer, NULL, DATAGRAM_RECEIVING, key);
     bool opened = crypto_aead_xchacha20poly1305_ietf_decrypt(
                       out, NULL, NULL, packet.data + header_size, packet.size - header_size, packet.data,
                       header_size, packet.data + header_size - DATAGRAM_NONCE_SIZE, key) == 0;
     sodium_memzero(key, sizeof key);
-    return opened;
+    if (!opened)
+        return DATAGRAM_FORGED;
+    return out[0] == DATAGRAM_SUITE ? 0 : DATAGRAM_OTHER_SUITE;
 }
 
 // --- sending ---
@@ -83,7 +84,7 @@ size_t datagram_room(const struct datagram_peer *peer)
 {
     switch (peer->state) {
     case DATAGRAM_GREETED:
-        return LIMIT_DATAGRAM_SIZE_MAX - DATAGRAM_FIRST_OVERHEAD_SIZE;
+        return DATAGRAM_PAYLOAD_SIZE_MAX;
     case DATAGRAM_ESTABLISHED:
         return LIMIT_DATAGRAM_SIZE_MAX - DATAGRAM_OVERHEAD_SIZE;
     default:
@@ -138,7 +139,6 @@ void datagram_ask(struct datagram_local *local, struct datagram_peer *peer,
                   const struct datagram_question *question, const struct datagram_nonce *nonce,
                   struct buffer *out)
 {
-    uint8_t key[DATAGRAM_KEY_SIZE];
     static const uint8_t padding[QUESTION_PADDING_SIZE];
     struct buffer plain = {0};
     size_t start = out->size;
@@ -152,9 +152,7 @@ void datagram_ask(struct datagram_local *local, struct datagram_peer *peer,
     buffer_add_u8(out, DATAGRAM_QUESTION);
     buffer_add(out, local->id.b, NODE_ID_SIZE);
     buffer_add(out, nonce->b, DATAGRAM_NONCE_SIZE);
-    datagram_local_key(local, peer, NULL, DATAGRAM_SENDING, key);
-    seal_hello(out, start, key, buffer_view(&plain));
-    sodium_memzero(key, sizeof key);
+    seal_hello(local, peer, buffer_view(&plain), out, start);
     buffer_deinit(&plain);
 }
 
@@ -162,7 +160,6 @@ void datagram_ask(struct datagram_local *local, struct datagram_peer *peer,
 static int answer(struct datagram_local *local, struct datagram_peer *peer, struct reader *question,
                   const struct datagram_nonce *nonce, struct buffer *out)
 {
-    uint8_t key[DATAGRAM_KEY_SIZE];
     struct buffer plain = {0};
     size_t start = out->size;
     struct bytes name = reader_bytes(question, DATAGRAM_QUESTION_SIZE);
@@ -178,9 +175,7 @@ static int answer(struct datagram_local *local, struct datagram_peer *peer, stru
     buffer_add_u8(out, DATAGRAM_ANSWER);
     buffer_add_u32(out, index);
     buffer_add(out, nonce->b, DATAGRAM_NONCE_SIZE);
-    datagram_local_key(local, peer, NULL, DATAGRAM_SENDING, key);
-    seal_hello(out, start, key, buffer_view(&plain));
-    sodium_memzero(key, sizeof key);
+    seal_hello(local, peer, buffer_view(&plain), out, start);
     buffer_deinit(&plain);
     return 0;
 }
@@ -272,13 +267,11 @@ static int receive_first(struct datagram_local *local, struct bytes packet, stru
     reader_init(&reader, bytes_of(plain, packet.size - FIRST_HEADER_SIZE - DATAGRAM_TAG_SIZE));
     first.answer_number = reader_u64(&reader);
     first.index = reader_u32(&reader);
-    bool is_new_session = !datagram_local_is_in(peer, &first.session);
     int outcome = judge_first(local, peer, &first);
     if (outcome)
         return outcome;
     buffer_add(out, reader.rest.data, reader.rest.size);
-    *ret_received =
-        (struct datagram_received){.kind = DATAGRAM_FIRST, .peer = peer, .is_new_session = is_new_session};
+    *ret_received = (struct datagram_received){.kind = DATAGRAM_FIRST, .peer = peer};
     return 0;
 }
 
@@ -291,14 +284,11 @@ static int receive_question(struct datagram_local *local, struct bytes packet,
     uint8_t plain[QUESTION_PLAIN_SIZE];
     memcpy(id.b, packet.data + 1, sizeof id.b);
     struct datagram_peer *peer = datagram_local_find(local, &id);
-    if (!peer)
-        return DATAGRAM_UNKNOWN_PEER;
-    if (!open_hello(local, peer, packet, QUESTION_HEADER_SIZE, plain))
-        return DATAGRAM_FORGED;
-    reader_init(&reader, bytes_of(plain, sizeof plain));
-    if (reader_u8(&reader) != DATAGRAM_SUITE)
-        return DATAGRAM_OTHER_SUITE;
-    int outcome = answer(local, peer, &reader, nonce, out);
+    int outcome = open_hello(local, peer, packet, QUESTION_HEADER_SIZE, plain);
+    if (outcome)
+        return outcome;
+    reader_init(&reader, bytes_of(plain + 1, sizeof plain - 1));
+    outcome = answer(local, peer, &reader, nonce, out);
     if (outcome == 0)
         *ret_received = (struct datagram_received){.kind = DATAGRAM_QUESTION, .peer = peer};
     return outcome;
@@ -312,29 +302,24 @@ static int receive_answer(struct datagram_local *local, struct bytes packet,
     uint8_t plain[ANSWER_PLAIN_SIZE];
     reader_init(&reader, bytes_of(packet.data + 1, packet.size - 1));
     struct datagram_peer *peer = datagram_local_find_index(local, reader_u32(&reader));
-    if (!peer)
-        return DATAGRAM_UNKNOWN_PEER;
-    if (!open_hello(local, peer, packet, ANSWER_HEADER_SIZE, plain))
-        return DATAGRAM_FORGED;
-    reader_init(&reader, bytes_of(plain, sizeof plain));
-    if (reader_u8(&reader) != DATAGRAM_SUITE)
-        return DATAGRAM_OTHER_SUITE;
+    int outcome = open_hello(local, peer, packet, ANSWER_HEADER_SIZE, plain);
+    if (outcome)
+        return outcome;
+    reader_init(&reader, bytes_of(plain + 1, sizeof plain - 1));
     struct bytes name = reader_bytes(&reader, DATAGRAM_QUESTION_SIZE);
     if (!peer->asked || memcmp(name.data, peer->question.b, name.size) != 0)
         return DATAGRAM_UNASKED;
     reader_copy(&reader, session.b, sizeof session.b);
     uint32_t remote_index = reader_u32(&reader);
     uint64_t number = reader_u64(&reader);
-    bool is_new_session = !datagram_local_is_in(peer, &session);
-    if (is_new_session)
+    if (!datagram_local_is_in(peer, &session))
         datagram_local_settle(local, peer, &session, number);
     peer->state = DATAGRAM_GREETED;
     peer->asked = false;
     peer->remote_index = remote_index;
     peer->answer_number = number;
     peer->settled = local->sequence;
-    *ret_received =
-        (struct datagram_received){.kind = DATAGRAM_ANSWER, .peer = peer, .is_new_session = is_new_session};
+    *ret_received = (struct datagram_received){.kind = DATAGRAM_ANSWER, .peer = peer};
     return 0;
 }
 

@@ -104,7 +104,6 @@ void datagram_ask(struct datagram_local *local, struct datagram_peer *peer,
 struct datagram_received {
     enum datagram_kind kind;
     struct datagram_peer *peer;
-    bool is_new_session; // the peer's session is not the one it had before
 };
 
 // Takes one packet. On 0 and by kind: SEALED, FIRST: the payload was appended to `out`. QUESTION: the answer

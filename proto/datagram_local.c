@@ -21,16 +21,13 @@ void datagram_local_key(const struct datagram_local *local, struct datagram_peer
                         const struct datagram_session *remote, enum datagram_direction direction,
                         uint8_t ret_key[DATAGRAM_KEY_SIZE])
 {
-    static const char packet_tag[] = "katydid/1 datagram", hello_tag[] = "katydid/1 hello";
+    const char *tag = remote ? "katydid/1 datagram" : "katydid/1 hello";
     bool sending = direction == DATAGRAM_SENDING;
     crypto_generichash_state state;
     if (!peer->has_secret)
         agree(local, peer);
     crypto_generichash_init(&state, peer->secret, sizeof peer->secret, DATAGRAM_KEY_SIZE);
-    if (remote)
-        crypto_generichash_update(&state, (const uint8_t *)packet_tag, sizeof packet_tag);
-    else
-        crypto_generichash_update(&state, (const uint8_t *)hello_tag, sizeof hello_tag);
+    crypto_generichash_update(&state, (const uint8_t *)tag, strlen(tag) + 1);
     crypto_generichash_update(&state, local->fleet.hash.b, HASH_SIZE);
     crypto_generichash_update(&state, sending ? local->id.b : peer->id.b, NODE_ID_SIZE);
     crypto_generichash_update(&state, sending ? peer->id.b : local->id.b, NODE_ID_SIZE);
@@ -75,15 +72,9 @@ void datagram_local_renew(struct datagram_local *local, const struct datagram_se
         forget_session(local, local->by_id[i]);
 }
 
-static int compare_ids(const void *element, const void *id)
-{
-    struct datagram_peer *const *peer = element;
-    return id_compare(&(*peer)->id, id, sizeof(struct node_id));
-}
-
 static bool find_place(const struct datagram_local *local, const struct node_id *id, size_t *ret_at)
 {
-    return sorted_find(SORTED(local->by_id, local->peer_count, compare_ids), id, ret_at);
+    return sorted_find(SORTED(local->by_id, local->peer_count, sorted_pointers_by_node), id, ret_at);
 }
 
 struct datagram_peer *datagram_local_find(const struct datagram_local *local, const struct node_id *id)
@@ -98,14 +89,6 @@ struct datagram_peer *datagram_local_find_index(const struct datagram_local *loc
     return slot < local->index_count ? local->by_index[slot] : NULL;
 }
 
-static void insert_by_id(struct datagram_local *local, struct datagram_peer *peer)
-{
-    size_t at;
-    (void)find_place(local, &peer->id, &at);
-    struct datagram_peer **place = SORTED_INSERT(local->by_id, local->peer_count, local->peer_capacity, at);
-    *place = peer;
-}
-
 // The lowest free slot, so that the array is no longer than the most peers there ever were at once.
 static uint32_t insert_by_index(struct datagram_local *local, struct datagram_peer *peer)
 {
@@ -114,11 +97,10 @@ static uint32_t insert_by_index(struct datagram_local *local, struct datagram_pe
         slot = local->index_count;
     while (slot < local->index_count && local->by_index[slot])
         slot++;
-    if (slot == local->index_count) {
-        GROW(local->by_index, local->index_count + 1, local->index_capacity);
-        local->index_count++;
-    }
-    local->by_index[slot] = peer;
+    if (slot == local->index_count)
+        *APPEND(local->by_index, local->index_count, local->index_capacity) = peer;
+    else
+        local->by_index[slot] = peer;
     return local->index_base + (uint32_t)slot;
 }
 
@@ -126,11 +108,12 @@ bool datagram_local_add(struct datagram_local *local, struct datagram_peer *peer
                         const struct public_key *key)
 {
     bool is_self = node_id_equal(id, &local->id) || memcmp(key, &local->key, sizeof *key) == 0;
-    if (is_self || datagram_local_find(local, id))
+    size_t at;
+    if (is_self || find_place(local, id, &at))
         return false;
     *peer = (struct datagram_peer){.id = *id, .key = *key, .settled = local->sequence};
     peer->index = insert_by_index(local, peer);
-    insert_by_id(local, peer);
+    *SORTED_INSERT(local->by_id, local->peer_count, local->peer_capacity, at) = peer;
     return true;
 }
 
@@ -139,8 +122,7 @@ void datagram_local_remove(struct datagram_local *local, struct datagram_peer *p
     size_t at;
     bool found = find_place(local, &peer->id, &at);
     assert(found && local->by_id[at] == peer);
-    local->peer_count--;
-    memmove(local->by_id + at, local->by_id + at + 1, (local->peer_count - at) * sizeof local->by_id[0]);
+    SORTED_REMOVE(local->by_id, local->peer_count, at);
     local->by_index[peer->index - local->index_base] = NULL;
     sodium_memzero(peer, sizeof *peer);
 }

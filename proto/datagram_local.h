@@ -27,7 +27,7 @@ enum datagram_state { DATAGRAM_STRANGER, DATAGRAM_GREETED, DATAGRAM_ESTABLISHED 
 enum datagram_direction { DATAGRAM_SENDING, DATAGRAM_RECEIVING };
 
 struct datagram_peer {
-    struct node_id id;
+    struct node_id id; // first
     struct public_key key;
     uint32_t index; // ours for it: it stands on its packets to us
     enum datagram_state state;

@@ -232,12 +232,10 @@ CODEC_FUNCTIONS(definition, struct definition, DEFINITION);
 static struct hash definition_hash(const char *tag, const struct definition *definition)
 {
     struct buffer body = {0};
-    struct hasher hasher;
     definition_encode(definition, &body);
-    hasher_start(&hasher, tag);
-    hasher_add(&hasher, body.data, body.size);
+    struct hash hash = hash_tagged(tag, buffer_view(&body));
     buffer_deinit(&body);
-    return hasher_finish(&hasher);
+    return hash;
 }
 
 void definition_set_version(struct definition *definition, const struct definition *of)

@@ -72,19 +72,15 @@ static void envelope_signed_bytes(const struct envelope *envelope, const struct 
 
 static struct record_id envelope_hash(struct bytes signed_bytes)
 {
-    struct hasher hasher;
-    hasher_start(&hasher, envelope_tag);
-    hasher_add(&hasher, signed_bytes.data + sizeof envelope_tag, signed_bytes.size - sizeof envelope_tag);
-    return (struct record_id){hasher_finish(&hasher)};
+    struct bytes untagged = {signed_bytes.data + sizeof envelope_tag,
+                             signed_bytes.size - sizeof envelope_tag};
+    return (struct record_id){hash_tagged(envelope_tag, untagged)};
 }
 
 static struct hash join(const struct hash *left, const struct hash *right)
 {
-    struct hasher hasher;
-    hasher_start(&hasher, "katydid-join-1");
-    hasher_add(&hasher, left, sizeof *left);
-    hasher_add(&hasher, right, sizeof *right);
-    return hasher_finish(&hasher);
+    const struct hash both[] = {*left, *right};
+    return hash_tagged("katydid-join-1", bytes_of(both, sizeof both));
 }
 
 static struct hash root_of(const struct hash *id, struct bytes proof)

@@ -25,8 +25,7 @@ void hasher_add(struct hasher *hasher, const void *data, size_t size)
 void hasher_add_u64(struct hasher *hasher, uint64_t value)
 {
     uint8_t bytes[8];
-    for (int i = 0; i < 8; i++)
-        bytes[i] = (uint8_t)(value >> (8 * i));
+    bytes_store(value, bytes, sizeof bytes);
     hasher_add(hasher, bytes, sizeof bytes);
 }
 
@@ -43,23 +42,26 @@ struct hash hasher_finish(struct hasher *hasher)
     return hash;
 }
 
+struct hash hash_tagged(const char *tag, struct bytes part)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, tag);
+    hasher_add(&hasher, part.data, part.size);
+    return hasher_finish(&hasher);
+}
+
 uint64_t short_hash(const uint8_t key[16], struct bytes bytes)
 {
     uint8_t hash[crypto_shorthash_BYTES];
-    struct reader reader;
     _Static_assert(crypto_shorthash_KEYBYTES == 16 && sizeof hash == 8, "SipHash-2-4");
     crypto_shorthash(hash, bytes.data, bytes.size, key);
-    reader_init(&reader, bytes_of(hash, sizeof hash));
-    return reader_u64(&reader);
+    return bytes_load(hash, sizeof hash);
 }
 
 struct node_id node_id_of(const struct public_key *key)
 {
-    struct hasher hasher;
     struct node_id id;
-    hasher_start(&hasher, "katydid-key-1");
-    hasher_add(&hasher, key->b, sizeof key->b);
-    struct hash hash = hasher_finish(&hasher);
+    struct hash hash = hash_tagged("katydid-key-1", bytes_of(key->b, sizeof key->b));
     memcpy(id.b, hash.b, sizeof id.b);
     return id;
 }

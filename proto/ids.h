@@ -69,6 +69,8 @@ void hasher_add(struct hasher *hasher, const void *data, size_t size);
 void hasher_add_u64(struct hasher *hasher, uint64_t value);
 void hasher_add_text(struct hasher *hasher, const char *text); // length first, so parts cannot run together
 struct hash hasher_finish(struct hasher *hasher);
+// The same of one part.
+struct hash hash_tagged(const char *tag, struct bytes part);
 
 // SipHash-2-4 under a random key: where a hash is worked out by the million and nobody may choose it.
 uint64_t short_hash(const uint8_t key[16], struct bytes bytes);

@@ -10,12 +10,10 @@ _Static_assert((int)MEMBER_MALFORMED == (int)CODEC_MALFORMED, "one outcome");
 uint32_t member_zone_tag(const char *name)
 {
     struct hasher hasher;
-    struct reader reader;
     hasher_start(&hasher, "katydid-zone-1");
     hasher_add_text(&hasher, name);
     struct hash hash = hasher_finish(&hasher);
-    reader_init(&reader, bytes_of(hash.b, sizeof hash.b));
-    return reader_u32(&reader) | 1;
+    return (uint32_t)bytes_load(hash.b, 4) | 1;
 }
 
 bool member_knows_zone(const struct member_zones *zones, uint32_t tag)

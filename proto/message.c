@@ -100,8 +100,7 @@ static size_t write_list(struct buffer *out, const struct list *list)
             break;
         }
     }
-    for (size_t i = 0; i < 4; i++)
-        out->data[start + i] = (uint8_t)(written >> (8 * i));
+    bytes_store(written, out->data + start, 4);
     return written;
 }
 
@@ -170,10 +169,7 @@ unsigned message_window(int64_t moment_ms, int64_t at_ms)
 
 void message_digest(struct bytes ids, uint8_t out[MESSAGE_DIGEST_SIZE])
 {
-    struct hasher hasher;
-    hasher_start(&hasher, "katydid-copies-1");
-    hasher_add(&hasher, ids.data, ids.size);
-    struct hash hash = hasher_finish(&hasher);
+    struct hash hash = hash_tagged("katydid-copies-1", ids);
     memcpy(out, hash.b, MESSAGE_DIGEST_SIZE);
 }
 

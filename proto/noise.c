@@ -18,12 +18,6 @@ static const enum token pattern[3][5] = {
 
 // --- hash, HMAC, HKDF ---
 
-// Where the bytes begin that were added since `out` had the size `start`.
-static uint8_t *tail(const struct buffer *out, size_t start)
-{
-    return out->data ? out->data + start : NULL;
-}
-
 static void hash_two(struct bytes first, struct bytes second, uint8_t ret_hash[NOISE_HASH_SIZE])
 {
     crypto_generichash_blake2b_state state;
@@ -74,29 +68,17 @@ static void cipher_start(struct noise_cipher *cipher, const uint8_t key[NOISE_KE
 {
     memcpy(cipher->key, key, NOISE_KEY_SIZE);
     cipher->nonce = 0;
-    cipher->has_key = true;
-}
-
-static void nonce_encode(uint64_t number, uint8_t ret_nonce[crypto_aead_chacha20poly1305_IETF_NPUBBYTES])
-{
-    memset(ret_nonce, 0, 4);
-    for (size_t i = 0; i < 8; i++)
-        ret_nonce[4 + i] = (uint8_t)(number >> (8 * i));
 }
 
 int noise_cipher_seal(struct noise_cipher *cipher, struct bytes associated, struct bytes plain,
                       struct buffer *out)
 {
-    if (!cipher->has_key) {
-        buffer_add(out, plain.data, plain.size);
-        return 0;
-    }
     if (cipher->nonce == UINT64_MAX)
         return NOISE_EXHAUSTED;
-    uint8_t nonce[crypto_aead_chacha20poly1305_IETF_NPUBBYTES];
+    uint8_t nonce[crypto_aead_chacha20poly1305_IETF_NPUBBYTES] = {0};
     static const uint8_t tag[NOISE_TAG_SIZE];
     size_t start = out->size;
-    nonce_encode(cipher->nonce++, nonce);
+    bytes_store(cipher->nonce++, nonce + 4, 8);
     buffer_add(out, plain.data, plain.size);
     buffer_add(out, tag, sizeof tag); // room for the real one
     crypto_aead_chacha20poly1305_ietf_encrypt(out->data + start, NULL, out->data + start, plain.size,
@@ -106,17 +88,12 @@ int noise_cipher_seal(struct noise_cipher *cipher, struct bytes associated, stru
 
 int noise_cipher_open(struct noise_cipher *cipher, struct bytes associated, struct bytes sealed, uint8_t *out)
 {
-    if (!cipher->has_key) {
-        if (sealed.size)
-            memmove(out, sealed.data, sealed.size);
-        return 0;
-    }
     if (cipher->nonce == UINT64_MAX)
         return NOISE_EXHAUSTED;
     if (sealed.size < NOISE_TAG_SIZE)
         return NOISE_MALFORMED;
-    uint8_t nonce[crypto_aead_chacha20poly1305_IETF_NPUBBYTES];
-    nonce_encode(cipher->nonce, nonce);
+    uint8_t nonce[crypto_aead_chacha20poly1305_IETF_NPUBBYTES] = {0};
+    bytes_store(cipher->nonce, nonce + 4, 8);
     if (crypto_aead_chacha20poly1305_ietf_decrypt(out, NULL, NULL, sealed.data, sealed.size, associated.data,
                                                   associated.size, nonce, cipher->key) != 0)
         return NOISE_FORGED;
@@ -162,24 +139,18 @@ static void mix_one_time(struct noise_handshake *handshake, const struct public_
     mix_key(handshake, key->b);
 }
 
-static int mix_agreement(struct noise_handshake *handshake, const struct dh_secret *ours,
-                         const struct public_key *theirs)
-{
-    uint8_t shared[DH_SIZE];
-    if (!dh_agree(ours, theirs, shared))
-        return NOISE_BAD_KEY;
-    mix_key(handshake, shared);
-    sodium_memzero(shared, sizeof shared);
-    return 0;
-}
-
 // Of es and se the first letter is the initiator's key, the second the responder's.
 static int mix_token(struct noise_handshake *handshake, enum token token)
 {
     bool ours_is_identity = handshake->initiator ? token == TOKEN_SE : token == TOKEN_ES;
     bool theirs_is_identity = token != TOKEN_EE && !ours_is_identity;
-    return mix_agreement(handshake, ours_is_identity ? &handshake->identity : &handshake->one_time,
-                         theirs_is_identity ? &handshake->remote_identity : &handshake->remote_one_time);
+    uint8_t shared[DH_SIZE];
+    if (!dh_agree(ours_is_identity ? &handshake->identity : &handshake->one_time,
+                  theirs_is_identity ? &handshake->remote_identity : &handshake->remote_one_time, shared))
+        return NOISE_BAD_KEY;
+    mix_key(handshake, shared);
+    sodium_memzero(shared, sizeof shared);
+    return 0;
 }
 
 static int seal_and_mix(struct noise_handshake *handshake, struct bytes plain, struct buffer *out)
@@ -187,7 +158,7 @@ static int seal_and_mix(struct noise_handshake *handshake, struct bytes plain, s
     size_t start = out->size;
     int outcome = noise_cipher_seal(&handshake->cipher, transcript(handshake), plain, out);
     if (outcome == 0)
-        mix_hash(handshake, bytes_of(tail(out, start), out->size - start));
+        mix_hash(handshake, bytes_of(out->data + start, out->size - start));
     return outcome;
 }
 
@@ -197,11 +168,6 @@ static int open_and_mix(struct noise_handshake *handshake, struct bytes sealed, 
     if (outcome == 0)
         mix_hash(handshake, sealed);
     return outcome;
-}
-
-static size_t tag_size(const struct noise_handshake *handshake)
-{
-    return handshake->cipher.has_key ? NOISE_TAG_SIZE : 0;
 }
 
 void noise_handshake_init(struct noise_handshake *handshake, const struct noise_options *options)
@@ -250,14 +216,13 @@ static int read_token(struct noise_handshake *handshake, enum token token, struc
         mix_shared(handshake);
         return 0;
     case TOKEN_E:
-        taken = reader_bytes(reader, PUBLIC_KEY_SIZE);
+        reader_copy(reader, handshake->remote_one_time.b, PUBLIC_KEY_SIZE);
         if (reader->failed)
             return NOISE_MALFORMED;
-        memcpy(handshake->remote_one_time.b, taken.data, PUBLIC_KEY_SIZE);
         mix_one_time(handshake, &handshake->remote_one_time);
         return 0;
     case TOKEN_S:
-        taken = reader_bytes(reader, PUBLIC_KEY_SIZE + tag_size(handshake));
+        taken = reader_bytes(reader, PUBLIC_KEY_SIZE + NOISE_TAG_SIZE);
         if (reader->failed)
             return NOISE_MALFORMED;
         return open_and_mix(handshake, taken, handshake->remote_identity.b);
@@ -285,7 +250,7 @@ static int write_message(struct noise_handshake *handshake, struct bytes payload
         if (outcome)
             return outcome;
     }
-    if (payload.size > NOISE_MESSAGE_SIZE_MAX - (out->size - start) - tag_size(handshake))
+    if (payload.size > NOISE_MESSAGE_SIZE_MAX - (out->size - start) - NOISE_TAG_SIZE)
         return NOISE_MALFORMED;
     return seal_and_mix(handshake, payload, out);
 }
@@ -299,11 +264,11 @@ static int read_message(struct noise_handshake *handshake, struct bytes message,
         if (outcome)
             return outcome;
     }
-    if (reader.rest.size < tag_size(handshake))
+    if (reader.rest.size < NOISE_TAG_SIZE)
         return NOISE_MALFORMED;
-    size_t start = out->size, size = reader.rest.size - tag_size(handshake);
+    size_t start = out->size, size = reader.rest.size - NOISE_TAG_SIZE;
     buffer_add(out, reader.rest.data, size); // room, overwritten in place
-    return open_and_mix(handshake, reader.rest, tail(out, start));
+    return open_and_mix(handshake, reader.rest, size ? out->data + start : NULL);
 }
 
 static int settle(struct noise_handshake *handshake, int outcome, struct buffer *out, size_t start)

@@ -6,7 +6,8 @@
 //   <- e, ee, s, es      the responder's one-time key, then its identity, encrypted
 //   -> s, se             the initiator's identity, encrypted to somebody already proven
 //
-// The shared key comes first, so who lacks it is told nothing: message 1 does not open.
+// The shared key comes first, so nothing is ever said without a key, and who lacks it is told nothing:
+// message 1 does not open.
 // Whoever reads message n is sure that the transcript so far is the same on both sides. Nothing here
 // draws a random number: the one-time secret is an argument and must be used for one handshake only.
 // All keys are erased by noise_handshake_deinit.
@@ -34,7 +35,6 @@ enum {
 struct noise_cipher {
     uint8_t key[NOISE_KEY_SIZE];
     uint64_t nonce;
-    bool has_key; // without one, text passes as it is
 };
 
 // Encrypts `plain` and appends it and its tag to `out`. `associated` is authenticated, not sent.

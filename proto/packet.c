@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "proto/wire.h"
+
 enum {
     TYPE_MASK = 0x0f,
     FLAG_WHOLE = 0x10,
@@ -9,90 +11,61 @@ enum {
 
 #define WALL_DOUBTED (UINT64_C(1) << 47)
 
-static void read_summary(struct reader *reader, struct packet_summary *ret_summary)
-{
-    reader_copy(reader, ret_summary->members.b, PACKET_FINGERPRINT_SIZE);
-    reader_copy(reader, ret_summary->table.b, PACKET_FINGERPRINT_SIZE);
-    reader_copy(reader, ret_summary->authority_head.b, PACKET_FINGERPRINT_SIZE);
-    ret_summary->authority_number = reader_u64(reader);
-}
-
-static void add_summary(struct buffer *out, const struct packet_summary *summary)
-{
-    buffer_add(out, summary->members.b, PACKET_FINGERPRINT_SIZE);
-    buffer_add(out, summary->table.b, PACKET_FINGERPRINT_SIZE);
-    buffer_add(out, summary->authority_head.b, PACKET_FINGERPRINT_SIZE);
-    buffer_add_u64(out, summary->authority_number);
-}
-
-static void read_wall(struct reader *reader, struct packet *packet)
-{
-    uint64_t low = reader_u32(reader);
-    uint64_t wall = low | (uint64_t)reader_u16(reader) << 32;
-    packet->wall_ms = wall & ~WALL_DOUBTED;
-    packet->is_doubted = wall & WALL_DOUBTED;
-}
-
-static void add_wall(struct buffer *out, const struct packet *packet)
-{
-    assert(packet->wall_ms < WALL_DOUBTED);
-    uint64_t wall = packet->wall_ms | (packet->is_doubted ? WALL_DOUBTED : 0);
-    buffer_add_u32(out, (uint32_t)wall);
-    buffer_add_u16(out, (uint16_t)(wall >> 32));
-}
-
 static bool has_summary(enum packet_type type)
 {
     return type == PACKET_PING || type == PACKET_ACK;
 }
 
-static void read_by_type(struct reader *reader, struct packet *packet)
+static void wall(struct wire *wire, struct packet *packet)
 {
-    switch (packet->type) {
-    case PACKET_PING:
-        if (!packet->whole)
-            reader_copy(reader, packet->digest.b, PACKET_FINGERPRINT_SIZE);
-        break;
-    case PACKET_ACK:
-        read_wall(reader, packet);
-        break;
-    case PACKET_ASK:
-        reader_copy(reader, packet->target.b, sizeof packet->target.b);
-        packet->wait_ms = reader_u16(reader);
-        break;
-    case PACKET_RELAYED:
-    case PACKET_NACK:
-    case PACKET_NEWS:
-        break;
+    assert(packet->wall_ms < WALL_DOUBTED);
+    uint64_t bits = packet->wall_ms | (packet->is_doubted ? WALL_DOUBTED : 0);
+    WIRE_NUMBER(wire, bits, 6);
+    packet->wall_ms = bits & ~WALL_DOUBTED;
+    packet->is_doubted = bits & WALL_DOUBTED;
+}
+
+// All behind the first byte, for both directions.
+static void pass(struct wire *wire, struct packet *packet)
+{
+    if (packet->type != PACKET_NEWS)
+        WIRE_NUMBER(wire, packet->sequence, 4);
+    if (packet->type == PACKET_PING && !packet->whole)
+        WIRE_BYTES(wire, packet->digest.b);
+    if (packet->type == PACKET_ACK)
+        wall(wire, packet);
+    if (packet->type == PACKET_ASK) {
+        WIRE_BYTES(wire, packet->target.b);
+        WIRE_NUMBER(wire, packet->wait_ms, 2);
     }
-    if (packet->whole)
-        read_summary(reader, &packet->summary);
+    if (packet->whole) {
+        WIRE_BYTES(wire, packet->summary.members.b);
+        WIRE_BYTES(wire, packet->summary.table.b);
+        WIRE_BYTES(wire, packet->summary.authority_head.b);
+        WIRE_NUMBER(wire, packet->summary.authority_number, 8);
+    }
+    wire_rest(wire, &packet->items);
+}
+
+static bool are_whole(struct bytes items)
+{
+    struct packet_item item;
+    while (packet_next_item(&items, &item))
+        ;
+    return items.size == 0;
 }
 
 int packet_decode(struct bytes input, struct packet *ret_packet)
 {
-    struct packet packet = {0};
-    struct reader reader;
-    if (input.size > PACKET_SIZE_MAX)
+    struct wire wire = wire_reading(input);
+    uint8_t first = reader_u8(&wire.reader);
+    struct packet packet = {.type = (enum packet_type)(first & TYPE_MASK), .whole = first & FLAG_WHOLE};
+    if (input.size > PACKET_SIZE_MAX || packet.type < PACKET_PING || packet.type > PACKET_NEWS)
         return PACKET_MALFORMED;
-    reader_init(&reader, input);
-    uint8_t first = reader_u8(&reader);
-    if ((first & TYPE_MASK) < PACKET_PING || (first & TYPE_MASK) > PACKET_NEWS)
-        return PACKET_MALFORMED;
-    packet.type = (enum packet_type)(first & TYPE_MASK);
-    packet.whole = first & FLAG_WHOLE;
     if ((first & ~(TYPE_MASK | FLAG_WHOLE)) || (packet.whole && !has_summary(packet.type)))
         return PACKET_MALFORMED;
-    if (packet.type != PACKET_NEWS)
-        packet.sequence = reader_u32(&reader);
-    read_by_type(&reader, &packet);
-    if (reader.failed)
-        return PACKET_MALFORMED;
-    packet.items = reader.rest;
-    struct packet_item item;
-    while (packet_next_item(&reader.rest, &item))
-        ;
-    if (reader.rest.size)
+    pass(&wire, &packet);
+    if (!wire_is_done(&wire) || !are_whole(packet.items))
         return PACKET_MALFORMED;
     *ret_packet = packet;
     return 0;
@@ -100,21 +73,11 @@ int packet_decode(struct bytes input, struct packet *ret_packet)
 
 void packet_encode(const struct packet *packet, struct buffer *out)
 {
+    struct wire wire = wire_writing(out);
+    struct packet copy = *packet;
     assert(!packet->whole || has_summary(packet->type));
     buffer_add_u8(out, (uint8_t)(packet->type | (packet->whole ? FLAG_WHOLE : 0)));
-    if (packet->type != PACKET_NEWS)
-        buffer_add_u32(out, packet->sequence);
-    if (packet->type == PACKET_PING && !packet->whole)
-        buffer_add(out, packet->digest.b, PACKET_FINGERPRINT_SIZE);
-    if (packet->type == PACKET_ACK)
-        add_wall(out, packet);
-    if (packet->type == PACKET_ASK) {
-        buffer_add(out, packet->target.b, sizeof packet->target.b);
-        buffer_add_u16(out, packet->wait_ms);
-    }
-    if (packet->whole)
-        add_summary(out, &packet->summary);
-    buffer_add(out, packet->items.data, packet->items.size);
+    pass(&wire, &copy);
 }
 
 bool packet_next_item(struct bytes *items, struct packet_item *ret_item)

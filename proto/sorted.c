@@ -2,6 +2,20 @@
 
 #include <string.h>
 
+#include "proto/ids.h"
+
+int sorted_by_node(const void *element, const void *id)
+{
+    return id_compare(element, id, NODE_ID_SIZE);
+}
+
+int sorted_pointers_by_node(const void *element, const void *id)
+{
+    const void *pointer;
+    memcpy(&pointer, element, sizeof pointer);
+    return sorted_by_node(pointer, id);
+}
+
 bool sorted_find(const struct sorted *sorted, const void *key, size_t *ret_at)
 {
     const char *elements = sorted->elements;
@@ -23,4 +37,11 @@ void sorted_open(void *array, size_t count, size_t at, size_t size)
     char *place = (char *)array + at * size;
     memmove(place + size, place, (count - at) * size);
     memset(place, 0, size);
+}
+
+void sorted_close(void *array, size_t count, size_t at, size_t size)
+{
+    assert(at < count);
+    char *place = (char *)array + at * size;
+    memmove(place, place + size, (count - at - 1) * size);
 }

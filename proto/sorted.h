@@ -20,6 +20,9 @@ struct sorted {
 #define SORTED(array, length, order)                                                                         \
     (&(struct sorted){.elements = (array), .count = (length), .size = sizeof *(array), .compare = (order)})
 
+// The usual orders: of structs that begin with their node id, and of pointers to such.
+sorted_compare sorted_by_node, sorted_pointers_by_node;
+
 // True when an element has the key, and where; otherwise false, and where it would belong.
 bool sorted_find(const struct sorted *sorted, const void *key, size_t *ret_at);
 
@@ -29,5 +32,9 @@ void sorted_open(void *array, size_t count, size_t at, size_t size);
 // Makes room for one element at `at`, zeroed, and points to it. The array may move.
 #define SORTED_INSERT(array, count, capacity, at)                                                            \
     (GROW(array, (count) + 1, capacity), sorted_open(array, (count)++, at, sizeof *(array)), &(array)[at])
+
+// Moves those behind `at` back by one.
+void sorted_close(void *array, size_t count, size_t at, size_t size);
+#define SORTED_REMOVE(array, count, at) sorted_close(array, (count)--, at, sizeof *(array))
 
 #endif

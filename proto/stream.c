@@ -64,16 +64,6 @@ static int outcome_of_noise(int outcome)
 
 // --- handshake ---
 
-// Everybody who belongs here knows the fleet id, and nobody else does.
-static void derive_shared(const struct fleet_id *fleet, uint8_t ret_key[NOISE_KEY_SIZE])
-{
-    struct hasher hasher;
-    hasher_start(&hasher, "katydid/1 stream key");
-    hasher_add(&hasher, fleet->hash.b, HASH_SIZE);
-    struct hash key = hasher_finish(&hasher);
-    memcpy(ret_key, key.b, NOISE_KEY_SIZE);
-}
-
 static void start_handshake(struct stream *stream)
 {
     struct buffer prologue = {0};
@@ -83,7 +73,10 @@ static void start_handshake(struct stream *stream)
                                     .identity = stream->options.identity,
                                     .one_time = stream->options.one_time,
                                     .prologue = buffer_view(&prologue)};
-    derive_shared(&stream->options.fleet, options.shared);
+    // Everybody who belongs here knows the fleet id, and nobody else does.
+    struct hash shared =
+        hash_tagged("katydid/1 stream key", bytes_of(stream->options.fleet.hash.b, HASH_SIZE));
+    memcpy(options.shared, shared.b, NOISE_KEY_SIZE);
     noise_handshake_init(&stream->handshake, &options);
     sodium_memzero(&options, sizeof options);
     sodium_memzero(&stream->options.one_time, sizeof stream->options.one_time);
@@ -243,14 +236,14 @@ void stream_receive(struct stream *stream, struct bytes bytes)
     buffer_add(&stream->input, bytes.data, bytes.size);
 }
 
-// The next whole message, if there is one. The length is judged as soon as it is there.
-static int take_message(struct stream *stream, struct bytes *ret_message, bool *ret_whole)
+// The next whole message, if there is one; else *ret_message stays empty. The length is judged as soon as it
+// is there.
+static int take_message(struct stream *stream, struct bytes *ret_message)
 {
     struct reader reader;
     reader_init(&reader, bytes_of(stream->input.data, stream->input.size));
     reader_bytes(&reader, stream->consumed);
     uint32_t size = reader_u32(&reader);
-    *ret_whole = false;
     if (reader.failed)
         return 0;
     if (size < awaited[stream->state].size_min || size > awaited[stream->state].size_max)
@@ -260,7 +253,6 @@ static int take_message(struct stream *stream, struct bytes *ret_message, bool *
         return 0;
     stream->consumed += LENGTH_SIZE + size;
     *ret_message = message;
-    *ret_whole = true;
     return 0;
 }
 
@@ -275,23 +267,18 @@ static bool next_broken(struct stream *stream, struct stream_event *ret_event)
 
 bool stream_next(struct stream *stream, struct stream_event *ret_event)
 {
-    struct bytes message;
-    bool whole = false;
-    int outcome = 0;
+    struct bytes message = {0};
     if (stream->state == STREAM_BROKEN)
         return next_broken(stream, ret_event);
     if (stream->consumed == stream->input.size)
         drop_consumed(stream);
     if (stream->input.size == 0)
         return false;
-    if (!awaited[stream->state].read)
-        outcome = STREAM_OUT_OF_TURN;
-    else
-        outcome = take_message(stream, &message, &whole);
-    if (outcome == 0 && whole)
+    int outcome = awaited[stream->state].read ? take_message(stream, &message) : STREAM_OUT_OF_TURN;
+    if (outcome == 0 && message.size)
         outcome = awaited[stream->state].read(stream, message, ret_event);
     if (outcome == 0)
-        return whole;
+        return message.size > 0;
     fail(stream, outcome);
     return next_broken(stream, ret_event);
 }

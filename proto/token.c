@@ -13,13 +13,10 @@ enum {
 
 static const char alphabet[] = "0123456789abcdefghjkmnpqrstvwxyz";
 
-static void checksum_of(struct bytes data, uint8_t ret_checksum[CHECKSUM_SIZE])
+// Its first CHECKSUM_SIZE bytes count.
+static struct hash checksum_of(struct bytes data)
 {
-    struct hasher hasher;
-    hasher_start(&hasher, "katydid-token-1");
-    hasher_add(&hasher, data.data, data.size);
-    struct hash hash = hasher_finish(&hasher);
-    memcpy(ret_checksum, hash.b, CHECKSUM_SIZE);
+    return hash_tagged("katydid-token-1", data);
 }
 
 // --- base32 ---
@@ -92,7 +89,6 @@ static int base32_decode(struct bytes text, struct decoded *decoded, size_t *ret
 void token_encode(const struct token *token, struct buffer *out)
 {
     struct buffer data = {0};
-    uint8_t checksum[CHECKSUM_SIZE];
     assert(token->address_count >= 1 && token->address_count <= LIMIT_ADDRESS_COUNT_MAX);
     buffer_add_u8(&data, TOKEN_VERSION);
     buffer_add(&data, token->fleet.hash.b, HASH_SIZE);
@@ -108,8 +104,8 @@ void token_encode(const struct token *token, struct buffer *out)
         buffer_add(&data, address->ip, address->ip_size);
         buffer_add_u16(&data, address->port);
     }
-    checksum_of(buffer_view(&data), checksum);
-    buffer_add(&data, checksum, sizeof checksum);
+    struct hash checksum = checksum_of(buffer_view(&data));
+    buffer_add(&data, checksum.b, CHECKSUM_SIZE);
     base32_encode(buffer_view(&data), out);
     sodium_memzero(data.data, data.size);
     buffer_deinit(&data);
@@ -162,13 +158,12 @@ static int guess_damage(uint8_t version, enum shape shape)
 
 static int read_token(struct bytes data, struct token *token)
 {
-    uint8_t checksum[CHECKSUM_SIZE];
     if (data.size <= CHECKSUM_SIZE)
         return TOKEN_CUT_SHORT;
     struct bytes contents = bytes_of(data.data, data.size - CHECKSUM_SIZE);
     enum shape shape = read_contents(contents, token);
-    checksum_of(contents, checksum);
-    if (memcmp(checksum, data.data + contents.size, sizeof checksum) != 0)
+    struct hash checksum = checksum_of(contents);
+    if (memcmp(checksum.b, data.data + contents.size, CHECKSUM_SIZE) != 0)
         return guess_damage(data.data[0], shape);
     if (data.data[0] != TOKEN_VERSION)
         return TOKEN_OTHER_VERSION;

@@ -23,19 +23,12 @@ void wire_check(struct wire *wire, bool holds)
 void wire_number(struct wire *wire, void *member, size_t member_size, size_t size)
 {
     uint8_t bytes[8];
-    uint64_t value = 0;
     assert(size <= sizeof bytes);
-    if (wire->out) {
-        value = wire_load(member, member_size, false);
-        for (size_t i = 0; i < size; i++)
-            bytes[i] = (uint8_t)(value >> (8 * i));
-        buffer_add(wire->out, bytes, size);
-        return;
-    }
-    reader_copy(&wire->reader, bytes, size);
-    for (size_t i = 0; i < size; i++)
-        value |= (uint64_t)bytes[i] << (8 * i);
-    wire_store(value, member, member_size);
+    if (wire->out)
+        bytes_store(wire_load(member, member_size, false), bytes, size);
+    wire_bytes(wire, bytes, size);
+    if (!wire->out)
+        wire_store(bytes_load(bytes, size), member, member_size);
 }
 
 void wire_bool(struct wire *wire, bool *member)

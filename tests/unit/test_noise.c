@@ -273,7 +273,7 @@ static void oversized_messages_are_refused(void **state)
 static void sealed_messages_open_once_and_in_order(void **state)
 {
     (void)state;
-    struct noise_cipher sender = {.key = {1, 2, 3}, .has_key = true}, receiver = sender;
+    struct noise_cipher sender = {.key = {1, 2, 3}}, receiver = sender;
     struct buffer one = {0}, two = {0};
     uint8_t plain[32];
     assert_int_equal(noise_cipher_seal(&sender, bytes_of(NULL, 0), bytes_of_text("one"), &one), 0);
@@ -292,7 +292,7 @@ static void sealed_messages_open_once_and_in_order(void **state)
 static void the_last_number_is_never_used(void **state)
 {
     (void)state;
-    struct noise_cipher cipher = {.nonce = UINT64_MAX, .has_key = true};
+    struct noise_cipher cipher = {.nonce = UINT64_MAX};
     struct buffer out = {0};
     uint8_t sealed[32] = {0}, plain[32];
     assert_int_equal(noise_cipher_seal(&cipher, bytes_of(NULL, 0), bytes_of_text("x"), &out),
