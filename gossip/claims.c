@@ -27,14 +27,6 @@ static struct bytes body_of(struct bytes envelope)
     return envelope_parse(envelope, &parsed) == 0 ? parsed.body : envelope;
 }
 
-static void drop_accusations(struct members_node *node)
-{
-    for (size_t i = 0; i < node->accusation_count; i++)
-        buffer_deinit(&node->accusations[i].envelope);
-    node->accusation_count = 0;
-    node->accusing = false;
-}
-
 static void keep_record(struct members_node *node, struct bytes envelope, uint64_t generation,
                         uint64_t incarnation)
 {
@@ -47,15 +39,7 @@ static void keep_record(struct members_node *node, struct bytes envelope, uint64
         node->has_instance = false;
     node->generation = generation;
     node->incarnation = incarnation;
-    drop_accusations(node);
-}
-
-static bool has_address(const struct address *addresses, size_t count, const struct address *address)
-{
-    for (size_t i = 0; i < count; i++)
-        if (address_equal(&addresses[i], address))
-            return true;
-    return false;
+    members_drop_accusations(node);
 }
 
 // Where it was reached counts as long as its addresses are those of then; new ones count once they answered.
@@ -63,11 +47,11 @@ static void keep_addresses(struct members_node *node, const struct member_alive 
 {
     bool has_left = false, is_equal = node->address_count == alive->address_count;
     for (size_t i = 0; i < node->address_count; i++) {
-        bool stays = has_address(alive->addresses, alive->address_count, &node->addresses[i]);
+        bool stays = address_is_among(&node->addresses[i], alive->addresses, alive->address_count);
         has_left |= !stays;
         is_equal &= stays;
     }
-    if (!is_equal && !has_address(alive->addresses, alive->address_count, &node->reached))
+    if (!is_equal && !address_is_among(&node->reached, alive->addresses, alive->address_count))
         node->reached = (struct address){0};
     node->moves += has_left;
     free(node->addresses);
@@ -102,8 +86,6 @@ static void take_alive(struct members *members, struct members_node *node, const
     node->clock_doubted = false;
     node->clock_kept = alive->clock_kept;
     node->clock_error_ms = alive->clock_error_ms;
-    node->authority_number = alive->authority_number;
-    node->authority_head = alive->authority_head;
     node->confined = alive->confined;
     node->storage = alive->storage;
     memcpy(node->version, alive->version, sizeof node->version);
@@ -174,11 +156,9 @@ int claims_add_suspicion(struct members *members, const struct claims_claim *cla
     int order = claims_compare(suspicion->generation, suspicion->incarnation, node);
     if (order)
         return order < 0 ? CLAIMS_STALE : CLAIMS_UNKNOWN;
-    if (!members_is_live(node) || node->accusation_count == COUNT_OF(node->accusations))
+    if (!members_is_live(node) || node->accusation_count == COUNT_OF(node->accusations) ||
+        members_find_accusation(node, &claim->signer))
         return CLAIMS_KNOWN;
-    for (size_t i = 0; i < node->accusation_count; i++)
-        if (node_id_equal(&node->accusations[i].accuser, &claim->signer))
-            return CLAIMS_KNOWN;
     struct members_accusation *accusation = &node->accusations[node->accusation_count++];
     *accusation = (struct members_accusation){.accuser = claim->signer};
     buffer_add(&accusation->envelope, claim->envelope.data, claim->envelope.size);

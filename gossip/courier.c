@@ -4,6 +4,8 @@
 #include "gossip/state.h"
 #include "proto/envelope.h"
 
+#include <string.h>
+
 enum {
     TOLD_MS = 200,    // between two corrections for one member
     WARNER_COUNT = 8, // of the whole fleet, more or less
@@ -83,16 +85,12 @@ static void parcel_add_alive(struct parcel *parcel, const struct node_id *about,
 
 static void parcel_put(void *context, const struct rumor *rumor)
 {
-    struct parcel *parcel = context;
     struct node_id about;
-    struct reader reader;
-    if (rumor->class != RUMOR_ALIVE) {
-        parcel_add(parcel, rumor->class, buffer_view(&rumor->data));
-        return;
-    }
-    reader_init(&reader, bytes_of(rumor->key.b, sizeof rumor->key.b));
-    reader_copy(&reader, about.b, sizeof about.b);
-    parcel_add_alive(parcel, &about, buffer_view(&rumor->data));
+    memcpy(about.b, rumor->key.b, sizeof about.b);
+    if (rumor->class == RUMOR_ALIVE)
+        parcel_add_alive(context, &about, buffer_view(&rumor->data));
+    else
+        parcel_add(context, rumor->class, buffer_view(&rumor->data));
 }
 
 static size_t parcel_add_rumors(struct parcel *parcel, bool is_continued)
@@ -132,18 +130,14 @@ static bool is_tellable(const struct members *members, const struct members_node
            (node->reached.ip_size || (node->heard && !node->answered));
 }
 
-// Who has proved its key over a stream is no stranger.
-static bool is_tellable_at(const struct members *members, const struct members_node *node,
-                           const struct courier_stop *stop)
-{
-    return is_tellable(members, node) || (stop->over_stream && members_is_live(node));
-}
-
-// A member we hold to be suspect or dead is told so: if it lives it will refute.
-static void parcel_add_accusation(struct parcel *parcel, const struct members_node *node)
+// A member we hold to be suspect or dead is told so: if it lives it will refute. Who has proved its key over
+// a stream is no stranger.
+static void parcel_add_news(struct parcel *parcel, const struct members_node *node)
 {
     if (node->accusation_count)
         parcel_add(parcel, RUMOR_SUSPICION, buffer_view(&node->accusations[0].envelope));
+    if (is_tellable(&parcel->gossip->members, node) || (parcel->stop.over_stream && members_is_live(node)))
+        parcel_add_rumors(parcel, false);
 }
 
 void courier_ping(struct gossip *gossip, const struct courier_stop *stop, uint32_t sequence)
@@ -162,9 +156,7 @@ void courier_ping(struct gossip *gossip, const struct courier_stop *stop, uint32
     if (parcel.packet.whole && self->record.size) // it may not know us, or not where we are
         parcel_add_alive(&parcel, &self->id, buffer_view(&self->record));
     if (node)
-        parcel_add_accusation(&parcel, node);
-    if (node && is_tellable_at(&gossip->members, node, stop))
-        parcel_add_rumors(&parcel, false);
+        parcel_add_news(&parcel, node);
     if (is_trial)
         parcel_fill(&parcel);
     parcel_send(&parcel);
@@ -179,10 +171,7 @@ static bool is_equal_summary(const struct packet *ping, const struct packet_summ
 
 static bool speaks_from_elsewhere(const struct members_node *node, const struct courier_stop *stop)
 {
-    bool is_known = stop->over_stream;
-    for (size_t i = 0; i < node->address_count; i++)
-        is_known |= address_equal(&node->addresses[i], &stop->address);
-    return !is_known;
+    return !stop->over_stream && !address_is_among(&stop->address, node->addresses, node->address_count);
 }
 
 void courier_ack(struct gossip *gossip, const struct courier_stop *stop, const struct packet *ping)
@@ -200,24 +189,16 @@ void courier_ack(struct gossip *gossip, const struct courier_stop *stop, const s
     if (is_told && stop->over_stream)
         parcel_add_alive(&parcel, &node->id, buffer_view(&node->record));
     if (node)
-        parcel_add_accusation(&parcel, node);
-    if (node && is_tellable_at(&gossip->members, node, stop))
-        parcel_add_rumors(&parcel, false);
+        parcel_add_news(&parcel, node);
     parcel_send(&parcel);
     if (is_told && speaks_from_elsewhere(node, stop))
         courier_correct(gossip, &stop->node, node);
 }
 
-void courier_ask(struct gossip *gossip, const struct courier_stop *stop, const struct packet *ask)
+void courier_send(struct gossip *gossip, const struct courier_stop *stop, const struct packet *packet,
+                  struct bytes suspicion)
 {
-    struct parcel parcel = {.gossip = gossip, .stop = *stop, .packet = *ask};
-    parcel_send(&parcel);
-}
-
-void courier_report(struct gossip *gossip, const struct courier_stop *stop, const struct packet *report,
-                    struct bytes suspicion)
-{
-    struct parcel parcel = {.gossip = gossip, .stop = *stop, .packet = *report};
+    struct parcel parcel = {.gossip = gossip, .stop = *stop, .packet = *packet};
     if (suspicion.size)
         parcel_add(&parcel, RUMOR_SUSPICION, suspicion);
     parcel_send(&parcel);
@@ -287,25 +268,19 @@ static size_t choose_introducers(const struct gossip *gossip, struct members_nod
     return count;
 }
 
-// Members chosen at random among those who can be told; reservoir sampling.
+// Members chosen at random among those who can be told.
 static size_t choose_members(struct gossip *gossip, struct members_node *chosen[GOSSIP_FAN_OUT])
 {
-    size_t count = 0;
-    uint64_t seen = 0;
+    size_t seen = 0;
     for (size_t i = 0; i < gossip->members.count; i++) {
         struct members_node *node = gossip->members.nodes[i];
         if (!is_tellable(&gossip->members, node))
             continue;
-        seen++;
-        if (count < GOSSIP_FAN_OUT) {
-            chosen[count++] = node;
-            continue;
-        }
-        uint64_t place = random_below(&gossip->random, seen);
+        uint64_t place = random_place(&gossip->random, seen++, GOSSIP_FAN_OUT);
         if (place < GOSSIP_FAN_OUT)
             chosen[place] = node;
     }
-    return count;
+    return MIN_OF(seen, (size_t)GOSSIP_FAN_OUT);
 }
 
 // True when the last packet was as full as the others: there may be more.

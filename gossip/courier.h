@@ -3,7 +3,6 @@
 #define GOSSIP_COURIER_H
 
 #include "gossip/members.h"
-#include "gossip/rumor.h"
 
 struct gossip;
 
@@ -27,10 +26,9 @@ struct courier_stop { // where a packet goes
 struct packet_summary courier_summary(const struct gossip *gossip);
 void courier_ping(struct gossip *gossip, const struct courier_stop *stop, uint32_t sequence);
 void courier_ack(struct gossip *gossip, const struct courier_stop *stop, const struct packet *ping);
-void courier_ask(struct gossip *gossip, const struct courier_stop *stop, const struct packet *ask);
-// RELAYED or NACK; `suspicion` may be empty.
-void courier_report(struct gossip *gossip, const struct courier_stop *stop, const struct packet *report,
-                    struct bytes suspicion);
+// ASK, RELAYED or NACK; `suspicion` may be empty.
+void courier_send(struct gossip *gossip, const struct courier_stop *stop, const struct packet *packet,
+                  struct bytes suspicion);
 // One item straight to one member, if we know where it is.
 void courier_tell(struct gossip *gossip, struct members_node *node, uint8_t class, struct bytes envelope);
 // The newest claim of `about` (or an accusation of it, which it will refute) to somebody with an older one.

@@ -1,7 +1,6 @@
 #include "gossip/gossip.h"
 
 #include "gossip/courier.h"
-#include "gossip/hear.h"
 #include "gossip/introducer.h"
 #include "gossip/judge.h"
 #include "gossip/state.h"
@@ -86,17 +85,6 @@ void gossip_advance(struct gossip *gossip, uint64_t now_ms, int64_t wall_ms, uin
     }
 }
 
-void gossip_receive(struct gossip *gossip, const struct node_id *from, const struct address *address,
-                    struct bytes packet)
-{
-    hear_packet(gossip, from, address, packet);
-}
-
-void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, struct bytes packet)
-{
-    hear_stream_packet(gossip, from, packet);
-}
-
 void gossip_send_failed(struct gossip *gossip, const struct node_id *to)
 {
     probe_send_failed(&gossip->probe, to, gossip->now_ms);
@@ -104,15 +92,22 @@ void gossip_send_failed(struct gossip *gossip, const struct node_id *to)
 
 static void retell(struct gossip *gossip, uint8_t class, const struct gossip_record *record, struct hash key)
 {
-    rumor_add(&gossip->rumors, &(struct rumor_words){.class = class,
-                                                     .urgent = true,
-                                                     .key = key,
-                                                     .source = record->from,
-                                                     .data = record->envelope,
-                                                     .now_ms = gossip->now_ms});
+    const struct rumor_words words = {
+        .class = class, .key = key, .data = record->envelope, .from = record->from, .urgent = true};
+    rumor_add(&gossip->rumors, &words, gossip->now_ms);
 }
 
-// Somebody holds a claim of ours: an old one, or one that another process signed with our key.
+// Somebody holds a claim of ours: an old one (`order` < 0), or one that another process signed with our key.
+static int answer_own_claim(struct gossip *gossip, const struct gossip_record *record, int order)
+{
+    if (order < 0) {
+        courier_correct(gossip, &record->from, members_find(&gossip->members, &gossip->members.self));
+        return CLAIMS_STALE;
+    }
+    outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_TWIN, .data = record->envelope});
+    return CLAIMS_TWIN;
+}
+
 static int judge_own_echo(struct gossip *gossip, const struct gossip_record *record,
                           const struct member_alive *alive)
 {
@@ -121,13 +116,9 @@ static int judge_own_echo(struct gossip *gossip, const struct gossip_record *rec
     bool is_other = self->has_instance && memcmp(alive->instance, self->instance, sizeof self->instance) != 0;
     if (!self->record.size || (order >= 0 && !is_other))
         return CLAIMS_KNOWN;
-    if (order < 0) {
-        courier_correct(gossip, &record->from, self);
-        return CLAIMS_STALE;
-    }
-    outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_TWIN, .data = record->envelope});
-    return CLAIMS_TWIN;
+    return answer_own_claim(gossip, record, order);
 }
+
 static void own_alive_signed(struct gossip *gossip, const struct gossip_record *record)
 {
     gossip->is_signing = false;
@@ -185,10 +176,8 @@ static struct address former_place(const struct members_node *node, const struct
         return (struct address){0};
     if (node->heard || !node->address_count)
         return node->heard ? node->reached : (struct address){0};
-    for (size_t i = 0; i < alive->address_count; i++)
-        if (address_equal(&alive->addresses[i], &node->addresses[0]))
-            return (struct address){0};
-    return node->addresses[0];
+    bool stays = address_is_among(&node->addresses[0], alive->addresses, alive->address_count);
+    return stays ? (struct address){0} : node->addresses[0];
 }
 
 // What the teller adds to a claim that is held here.
@@ -244,12 +233,7 @@ static int judge_own_leave(struct gossip *gossip, const struct gossip_record *re
     const struct members_node *self = members_find(&gossip->members, &gossip->members.self);
     if (!self->record.size || self->state == MEMBERS_LEFT)
         return CLAIMS_KNOWN;
-    if (claims_compare(leave->generation, leave->incarnation, self) < 0) {
-        courier_correct(gossip, &record->from, self);
-        return CLAIMS_STALE;
-    }
-    outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_TWIN, .data = record->envelope});
-    return CLAIMS_TWIN;
+    return answer_own_claim(gossip, record, claims_compare(leave->generation, leave->incarnation, self));
 }
 
 int gossip_add_leave(struct gossip *gossip, const struct gossip_record *record,
@@ -338,7 +322,6 @@ void gossip_add_contact(struct gossip *gossip, const struct node_id *id, const s
         judge_check(gossip, node, address);
         return;
     }
-    node->reached = *address;
     if (!node->record.size) {
         free(node->addresses);
         node->addresses = base_copy(address, sizeof *address);
@@ -356,10 +339,8 @@ void gossip_set_admitted(struct gossip *gossip, size_t count)
 
 void gossip_add_seed(struct gossip *gossip, const struct address *address)
 {
-    for (size_t i = 0; i < gossip->seed_count; i++)
-        if (address_equal(&gossip->seeds[i], address))
-            return;
-    if (gossip->seed_count < COUNT_OF(gossip->seeds))
+    if (gossip->seed_count < COUNT_OF(gossip->seeds) &&
+        !address_is_among(address, gossip->seeds, gossip->seed_count))
         gossip->seeds[gossip->seed_count++] = *address;
 }
 
@@ -414,7 +395,7 @@ void gossip_set_authority(struct gossip *gossip, uint64_t number, const struct h
     memcpy(gossip->summary.authority_head.b, head->b, PACKET_FINGERPRINT_SIZE);
 }
 
-int gossip_spread(struct gossip *gossip, const struct gossip_news *news)
+int gossip_spread(struct gossip *gossip, const struct rumor_words *news)
 {
     assert(news->class >= RUMOR_NEWS);
     if (gossip->rumors.group_count[RUMOR_GROUP_NEWS] >= RUMOR_FLOOD_COUNT)
@@ -423,14 +404,7 @@ int gossip_spread(struct gossip *gossip, const struct gossip_news *news)
         gossip->untold_count++;
         return 0;
     }
-    struct rumor_words words = {.class = news->class,
-                                .urgent = news->urgent,
-                                .is_vital = news->is_vital,
-                                .key = news->key,
-                                .source = news->from,
-                                .data = news->data,
-                                .now_ms = gossip->now_ms};
-    return rumor_add(&gossip->rumors, &words);
+    return rumor_add(&gossip->rumors, news, gossip->now_ms);
 }
 
 void gossip_flood(struct gossip *gossip)
@@ -463,7 +437,7 @@ static void perform_probes(struct gossip *gossip)
             helper = members_find(&gossip->members, &action.helper);
             stop.node = action.helper;
             if (helper && members_address(helper, &stop.address))
-                courier_ask(gossip, &stop, &ask);
+                courier_send(gossip, &stop, &ask, (struct bytes){0});
             break;
         case PROBE_STREAM:
             stop.over_stream = true;

@@ -110,17 +110,8 @@ void gossip_moved(struct gossip *gossip);
 void gossip_set_table(struct gossip *gossip, const struct packet_fingerprint *table);
 void gossip_set_authority(struct gossip *gossip, uint64_t number, const struct hash *head);
 
-struct gossip_news {
-    uint8_t class; // RUMOR_NEWS or above, the caller's own
-    struct hash key;
-    struct bytes data;   // at most RUMOR_SIZE_MAX
-    struct node_id from; // who told us; zero: we ourselves
-    bool urgent;         // pushed at once instead of with the next round
-    bool is_vital;       // told in a flood as well: comparing tables does not bring it
-};
-
-// 0, RUMOR_TOO_LARGE or RUMOR_KNOWN.
-int gossip_spread(struct gossip *gossip, const struct gossip_news *news);
+// News of the caller's own class, RUMOR_NEWS or above. 0, RUMOR_TOO_LARGE or RUMOR_KNOWN.
+int gossip_spread(struct gossip *gossip, const struct rumor_words *news);
 // More news has come than is worth telling one by one: for some rounds tables are compared instead.
 void gossip_flood(struct gossip *gossip);
 bool gossip_is_flooded(const struct gossip *gossip);

@@ -1,14 +1,33 @@
-#include "gossip/hear.h"
-
+// gossip_receive.c - unpacks what arrived and hands each part to the room that knows what to do with it.
 #include "gossip/courier.h"
 #include "gossip/judge.h"
 #include "gossip/state.h"
 #include "proto/envelope.h"
 
+enum { SEEN_MS = 5000 };
+
+// Each piece of news is looked at once, not once per teller: true when it came by within SEEN_MS; else it is
+// noted. What falls out of the table is merely looked at again. An entry holds for a few seconds only:
+// whoever could not use a piece of news then gets it again from a later teller.
+static bool was_seen(struct gossip *gossip, const struct packet_item *item)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-seen-1");
+    hasher_add(&hasher, &item->class, 1);
+    hasher_add(&hasher, item->data.data, item->data.size);
+    struct hash whole = hasher_finish(&hasher);
+    uint64_t hash = bytes_load(whole.b, sizeof hash);
+    struct state_seen *seen = &gossip->seen[hash % COUNT_OF(gossip->seen)];
+    if (seen->hash == hash && seen->until_ms > gossip->now_ms)
+        return true;
+    *seen = (struct state_seen){hash, gossip->now_ms + SEEN_MS};
+    return false;
+}
+
 static void deliver(struct gossip *gossip, const struct node_id *from, const struct packet_item *item,
                     uint64_t vouched_ms)
 {
-    if (seen_before(&gossip->seen, item->class, item->data, gossip->now_ms))
+    if (was_seen(gossip, item))
         return;
     outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_DELIVER,
                                                          .node = *from,
@@ -68,22 +87,10 @@ static void hear_ping(struct gossip *gossip, const struct courier_stop *stop, co
 
 static void hear_ack(struct gossip *gossip, const struct courier_stop *stop, const struct packet *ack)
 {
-    struct probe_success success;
-    struct relay relay;
     struct judge_ack facts = {.peer_wall_ms = (int64_t)ack->wall_ms, .is_doubted = ack->is_doubted};
-    if (probe_acked(&gossip->probe, &stop->node, ack->sequence, &success)) {
-        facts.sent_ms = success.sent_ms;
-        facts.sent_wall_ms = success.sent_wall_ms;
-        facts.pinged = success.pinged;
-        facts.is_large_known = success.is_large_known;
-        facts.is_large_lost = success.is_large_lost;
-    } else if (relay_acked(gossip, &stop->node, ack->sequence, &relay)) {
-        facts.sent_ms = relay.sent_ms;
-        facts.sent_wall_ms = relay.sent_wall_ms;
-        facts.pinged = relay.pinged;
-    } else {
+    if (!probe_acked(&gossip->probe, &stop->node, ack->sequence, &facts.ping) &&
+        !relay_acked(gossip, &stop->node, ack->sequence, &facts.ping))
         return; // it acknowledges nothing of ours
-    }
     struct members_node *node = members_find(&gossip->members, &stop->node);
     if (node && node->state == MEMBERS_DEAD)
         mismatch_restart(&gossip->mismatch); // the fleet was in pieces: compare at once
@@ -123,7 +130,7 @@ static void hear_nack(struct gossip *gossip, const struct courier_stop *stop, co
     probe_nacked(&gossip->probe, &stop->node, nack->sequence, is_signed ? item.data : (struct bytes){0});
 }
 
-void hear_stream_packet(struct gossip *gossip, const struct node_id *from, struct bytes bytes)
+void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, struct bytes bytes)
 {
     struct courier_stop stop = {.node = *from, .over_stream = true};
     struct packet packet;
@@ -138,8 +145,8 @@ void hear_stream_packet(struct gossip *gossip, const struct node_id *from, struc
     hear_items(gossip, from, packet.items);
 }
 
-void hear_packet(struct gossip *gossip, const struct node_id *from, const struct address *address,
-                 struct bytes bytes)
+void gossip_receive(struct gossip *gossip, const struct node_id *from, const struct address *address,
+                    struct bytes bytes)
 {
     struct courier_stop stop = {.node = *from, .address = *address};
     struct packet packet;

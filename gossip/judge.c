@@ -1,6 +1,5 @@
 #include "gossip/judge.h"
 
-#include "gossip/courier.h"
 #include "gossip/introducer.h"
 #include "gossip/state.h"
 
@@ -90,13 +89,13 @@ void judge_check(struct gossip *gossip, struct members_node *node, const struct 
 static void note_clock(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
 {
     struct clock_offset_sample sample = {
-        .sent_ms = ack->sent_ms,
+        .sent_ms = ack->ping.sent_ms,
         .received_ms = gossip->now_ms,
-        .sent_wall_ms = ack->sent_wall_ms,
+        .sent_wall_ms = ack->ping.sent_wall_ms,
         .received_wall_ms = gossip->wall_ms,
         .peer_wall_ms = ack->peer_wall_ms,
     };
-    if (ack->sent_ms >= node->clock_since_ms)
+    if (ack->ping.sent_ms >= node->clock_since_ms)
         clock_offset_add(&node->clock, &sample);
     if (node->clock.known)
         node->clock_before_ms = node->clock.offset_ms;
@@ -106,9 +105,9 @@ static void note_clock(struct gossip *gossip, struct members_node *node, const s
 // A loss may be chance: the next ping is large at once, until it is sure.
 static void note_size(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
 {
-    if (!ack->is_large_known)
+    if (!ack->ping.is_large_known)
         return;
-    if (!ack->is_large_lost) {
+    if (!ack->ping.is_large_lost) {
         node->is_on_trial = false;
         node->large_losses = 0;
         node->narrow_ms = 0;
@@ -126,11 +125,11 @@ void judge_acked(struct gossip *gossip, struct members_node *node, const struct 
     gossip->failures = 0;
     node->attempts = 0;
     node->is_behind = false;
-    roundtrip_add(&node->roundtrip, gossip->now_ms - ack->sent_ms);
+    roundtrip_add(&node->roundtrip, gossip->now_ms - ack->ping.sent_ms);
     note_clock(gossip, node, ack);
     members_hear(&gossip->members, node, gossip->now_ms, true, gossip->now_ms);
     judge_review(gossip, node);
-    node->reached = ack->pinged;
+    node->reached = ack->ping.pinged;
     note_size(gossip, node, ack);
 }
 
@@ -177,12 +176,11 @@ void judge_spoke(struct gossip *gossip, struct members_node *node)
     judge_review(gossip, node);
 }
 
-static bool has_accused(const struct gossip *gossip, const struct members_node *node)
+void judge_sign_suspicion(struct gossip *gossip, const struct members_node *node)
 {
-    for (size_t i = 0; i < node->accusation_count; i++)
-        if (node_id_equal(&node->accusations[i].accuser, &gossip->members.self))
-            return true;
-    return false;
+    struct member_suspicion words = {node->id, node->generation, node->incarnation, 0};
+    outputs_add(&gossip->outbox,
+                &(struct gossip_output){.kind = GOSSIP_SIGN_SUSPICION, .node = node->id, .suspicion = words});
 }
 
 // Those helpers who met with the same silence and signed it, then ourselves.
@@ -193,12 +191,10 @@ static void accuse(struct gossip *gossip, struct members_node *node, const struc
                                                              .class = RUMOR_SUSPICION,
                                                              .data = buffer_view(&action->suspicions[i]),
                                                              .vouched_ms = GOSSIP_NOT_VOUCHED});
-    if (node->accusing || has_accused(gossip, node))
+    if (node->accusing || members_find_accusation(node, &gossip->members.self))
         return;
     node->accusing = true;
-    struct member_suspicion words = {node->id, node->generation, node->incarnation, 0};
-    outputs_add(&gossip->outbox,
-                &(struct gossip_output){.kind = GOSSIP_SIGN_SUSPICION, .node = node->id, .suspicion = words});
+    judge_sign_suspicion(gossip, node);
 }
 
 // A name that never answered since we started: nobody is told, it just does not count.
@@ -272,14 +268,11 @@ static uint64_t renewal_ms(const struct gossip *gossip)
 static void sign_alive(struct gossip *gossip)
 {
     const struct members_node *self = members_find(&gossip->members, &gossip->members.self);
-    if (self->state == MEMBERS_LEFT) { // its leave is its last word: an alive claim would take it back
-        gossip->sign_ms = UINT64_MAX;
-        gossip->is_outdated = gossip->is_inexact = false;
-        return;
-    }
-    gossip->is_signing = true;
-    gossip->is_outdated = gossip->is_inexact = false;
     gossip->sign_ms = UINT64_MAX;
+    gossip->is_outdated = gossip->is_inexact = false;
+    if (self->state == MEMBERS_LEFT) // its leave is its last word: an alive claim would take it back
+        return;
+    gossip->is_signing = true;
     gossip->signed_ms = gossip->now_ms;
     outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_SIGN_ALIVE,
                                                          .node = self->id,

@@ -29,12 +29,9 @@ enum {
 #define JUDGE_LONG_DEAD_MS (UINT64_C(3600) * 1000) // tried ten times less from here on
 
 struct judge_ack { // an ack to me
-    uint64_t sent_ms;
-    int64_t sent_wall_ms;
+    struct probe_success ping;
     int64_t peer_wall_ms;
     bool is_doubted; // by whose clock it is
-    struct address pinged;
-    bool is_large_known, is_large_lost; // as in probe_success
 };
 
 void judge_start(struct gossip *gossip);
@@ -56,6 +53,8 @@ uint64_t judge_fresh_ms(const struct gossip *gossip);
 // `from`, who counts if it was heard, knows of an ack `age_ms` ago.
 void judge_vouched(struct gossip *gossip, struct members_node *node, const struct node_id *from,
                    uint64_t age_ms);
+// Has our word against it signed.
+void judge_sign_suspicion(struct gossip *gossip, const struct members_node *node);
 // Takes what the action owns.
 void judge_failed(struct gossip *gossip, struct probe_action *action);
 // Somebody says that we are suspect.

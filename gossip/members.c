@@ -1,7 +1,6 @@
 #include "gossip/members.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "proto/sorted.h"
 
@@ -23,8 +22,7 @@ void members_init(struct members *members, const struct node_id *self, uint64_t 
 
 static void node_free(struct members_node *node)
 {
-    for (size_t i = 0; i < node->accusation_count; i++)
-        buffer_deinit(&node->accusations[i].envelope);
+    members_drop_accusations(node);
     buffer_deinit(&node->record);
     free(node->addresses);
     free(node);
@@ -40,15 +38,9 @@ void members_deinit(struct members *members)
     *members = (struct members){0};
 }
 
-static int compare(const void *element, const void *id)
-{
-    struct members_node *const *node = element;
-    return id_compare(&(*node)->id, id, sizeof(struct node_id));
-}
-
 static bool find(const struct members *members, const struct node_id *id, size_t *ret_at)
 {
-    return sorted_find(SORTED(members->nodes, members->count, compare), id, ret_at);
+    return sorted_find(SORTED(members->nodes, members->count, sorted_pointers_by_node), id, ret_at);
 }
 
 struct members_node *members_find(const struct members *members, const struct node_id *id)
@@ -64,12 +56,11 @@ struct members_node *members_add(struct members *members, const struct node_id *
         return members->nodes[at];
     if (members->count == LIMIT_MEMBER_COUNT_MAX)
         return NULL;
-    struct members_node **place = SORTED_INSERT(members->nodes, members->count, members->capacity, at);
     struct members_node *node = base_alloc(1, sizeof *node);
     node->id = *id;
     node->state = MEMBERS_ALIVE;
     node->state_ms = node->unheard_ms = now_ms;
-    *place = node;
+    *SORTED_INSERT(members->nodes, members->count, members->capacity, at) = node;
     members->in_state[MEMBERS_ALIVE]++;
     members_touch(members, node);
     return node;
@@ -84,8 +75,7 @@ void members_remove(struct members *members, struct members_node *node)
     members->in_state[node->state]--;
     members->print -= node->print;
     timers_remove(&members->timers, &node->timer);
-    members->count--;
-    memmove(members->nodes + at, members->nodes + at + 1, (members->count - at) * sizeof *members->nodes);
+    SORTED_REMOVE(members->nodes, members->count, at);
     node_free(node);
 }
 
@@ -112,6 +102,23 @@ bool members_is_counted(const struct members_node *node)
 bool members_is_trusted(const struct members_node *node)
 {
     return node->heard && node->state == MEMBERS_ALIVE;
+}
+
+const struct members_accusation *members_find_accusation(const struct members_node *node,
+                                                         const struct node_id *accuser)
+{
+    for (size_t i = 0; i < node->accusation_count; i++)
+        if (node_id_equal(&node->accusations[i].accuser, accuser))
+            return &node->accusations[i];
+    return NULL;
+}
+
+void members_drop_accusations(struct members_node *node)
+{
+    for (size_t i = 0; i < node->accusation_count; i++)
+        buffer_deinit(&node->accusations[i].envelope);
+    node->accusation_count = 0;
+    node->accusing = false;
 }
 
 void members_move(struct members *members, struct members_node *node, enum members_state state,
@@ -161,7 +168,6 @@ void members_unhear(struct members *members, struct members_node *node, uint64_t
 static uint64_t node_print(const struct members_node *node)
 {
     struct hasher hasher;
-    struct reader reader;
     if (!members_is_live(node) || !node->record.size)
         return 0;
     hasher_start(&hasher, "katydid-member-1");
@@ -178,8 +184,7 @@ static uint64_t node_print(const struct members_node *node)
     }
     hasher_add(&hasher, node->copy.ip, node->copy.ip_size);
     struct hash hash = hasher_finish(&hasher);
-    reader_init(&reader, bytes_of(hash.b, sizeof hash.b));
-    return reader_u64(&reader);
+    return bytes_load(hash.b, sizeof(uint64_t));
 }
 
 void members_touch(struct members *members, struct members_node *node)
@@ -208,8 +213,7 @@ bool members_next_change(struct members *members, struct node_id *ret_id)
 struct packet_fingerprint members_fingerprint(const struct members *members)
 {
     struct packet_fingerprint fingerprint;
-    for (size_t i = 0; i < sizeof fingerprint.b; i++)
-        fingerprint.b[i] = (uint8_t)(members->print >> (8 * i));
+    bytes_store(members->print, fingerprint.b, sizeof fingerprint.b);
     return fingerprint;
 }
 
@@ -218,17 +222,11 @@ uint64_t members_interval_ms(const struct members_node *node)
     return MIN_OF(node->probe_interval_ms, (uint32_t)MEMBERS_INTERVAL_MS_MAX);
 }
 
-static bool has_told(const struct members_node *node, const struct address *address)
-{
-    for (size_t i = 0; i < node->address_count; i++)
-        if (address_equal(&node->addresses[i], address))
-            return true;
-    return false;
-}
-
 bool members_address(const struct members_node *node, struct address *ret_address)
 {
-    size_t count = node->address_count + (node->source.ip_size && !has_told(node, &node->source));
+    size_t count =
+        node->address_count +
+        (node->source.ip_size && !address_is_among(&node->source, node->addresses, node->address_count));
     if (!node->reached.ip_size && !count)
         return false;
     size_t next = count ? node->attempts % count : 0;

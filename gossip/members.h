@@ -38,7 +38,7 @@ struct members_accusation {
 };
 
 struct members_node {
-    struct node_id id;
+    struct node_id id; // first
     enum members_state state;
     uint64_t state_ms; // since when it is in this state
     bool answered;
@@ -64,8 +64,6 @@ struct members_node {
     bool clock_trusted;
     bool clock_kept;         // right, by a time source
     uint32_t clock_error_ms; // 0: nobody can tell
-    uint64_t authority_number;
-    struct hash authority_head;
     enum member_confined confined;
     enum member_storage storage;
     char version[NAME_ROOM];
@@ -131,6 +129,11 @@ bool members_is_live(const struct members_node *node);
 bool members_is_counted(const struct members_node *node);
 // Alive and heard: whose word on others is worth something.
 bool members_is_trusted(const struct members_node *node);
+
+// NULL: `accuser` has not accused its present version.
+const struct members_accusation *members_find_accusation(const struct members_node *node,
+                                                         const struct node_id *accuser);
+void members_drop_accusations(struct members_node *node);
 
 // Moves along the drawing above; the same state again is no move.
 void members_move(struct members *members, struct members_node *node, enum members_state state,

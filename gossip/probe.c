@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/sorted.h"
+
 void probe_init(struct probe *probe, struct members *members, struct random *random, uint64_t interval_ms,
                 uint64_t now_ms)
 {
@@ -15,9 +17,7 @@ static void pending_drop(struct probe *probe, struct probe_pending *pending)
 {
     for (size_t i = 0; i < pending->suspicion_count; i++)
         buffer_deinit(&pending->suspicions[i]);
-    size_t place = (size_t)(pending - probe->pending);
-    probe->pending_count--;
-    memmove(pending, pending + 1, (probe->pending_count - place) * sizeof *pending);
+    SORTED_REMOVE(probe->pending, probe->pending_count, (size_t)(pending - probe->pending));
 }
 
 static void actions_clear(struct probe *probe)
@@ -168,21 +168,17 @@ void probe_start(struct probe *probe, struct members_node *node, enum probe_kind
 // Three heard members at random, without the target.
 static void choose_helpers(struct probe *probe, struct probe_pending *pending)
 {
-    uint64_t seen = 0;
+    size_t seen = 0;
     for (size_t i = 0; i < probe->members->count; i++) {
         const struct members_node *node = probe->members->nodes[i];
         if (!members_is_trusted(node) || members_is_self(probe->members, node) || !node->reached.ip_size ||
             node_id_equal(&node->id, &pending->target))
             continue;
-        seen++; // reservoir sampling
-        if (pending->helper_count < PROBE_HELPER_COUNT) {
-            pending->helpers[pending->helper_count++] = node->id;
-            continue;
-        }
-        uint64_t place = random_below(probe->random, seen);
+        uint64_t place = random_place(probe->random, seen++, PROBE_HELPER_COUNT);
         if (place < PROBE_HELPER_COUNT)
             pending->helpers[place] = node->id;
     }
+    pending->helper_count = MIN_OF(seen, (size_t)PROBE_HELPER_COUNT);
 }
 
 // The ping is repeated elsewhere, in case the address is the trouble: where the member last spoke from, which
@@ -268,11 +264,6 @@ static void time_out(struct probe *probe, uint64_t now_ms)
     }
 }
 
-static void order_add(struct probe *probe, const struct node_id *id)
-{
-    *APPEND(probe->order, probe->order_count, probe->order_capacity) = *id;
-}
-
 static void swap_order(struct probe *probe, size_t a, size_t b)
 {
     struct node_id kept = probe->order[a];
@@ -282,7 +273,7 @@ static void swap_order(struct probe *probe, size_t a, size_t b)
 
 void probe_insert(struct probe *probe, const struct node_id *id)
 {
-    order_add(probe, id);
+    *APPEND(probe->order, probe->order_count, probe->order_capacity) = *id;
     size_t left = probe->order_count - probe->order_next;
     swap_order(probe, probe->order_count - 1, probe->order_next + (size_t)random_below(probe->random, left));
 }
@@ -293,16 +284,10 @@ static void begin_round(struct probe *probe)
     for (size_t i = 0; i < probe->members->count; i++) {
         const struct members_node *node = probe->members->nodes[i];
         if (members_is_live(node) && !members_is_self(probe->members, node))
-            order_add(probe, &node->id);
+            *APPEND(probe->order, probe->order_count, probe->order_capacity) = node->id;
     }
     for (size_t left = probe->order_count; left > 1; left--)
         swap_order(probe, left - 1, (size_t)random_below(probe->random, left));
-}
-
-// Members not heard yet are on a schedule of their own (gossip/judge.h).
-static bool is_on_round(const struct members_node *node)
-{
-    return node && members_is_counted(node);
 }
 
 static void probe_one(struct probe *probe, struct probe_time time)
@@ -317,7 +302,9 @@ static void probe_one(struct probe *probe, struct probe_time time)
             continue;
         }
         struct members_node *node = members_find(probe->members, &probe->order[probe->order_next++]);
-        if (!is_on_round(node) || members_is_self(probe->members, node) || probe_is_pending(probe, &node->id))
+        // Members not heard yet are on a schedule of their own (gossip/judge.h).
+        if (!node || !members_is_counted(node) || members_is_self(probe->members, node) ||
+            probe_is_pending(probe, &node->id))
             continue;
         probe_start(probe, node, PROBE_ROUND, time, NULL);
         return;

@@ -16,8 +16,7 @@ void random_init(struct random *random, const uint8_t seed[RANDOM_SEED_SIZE])
 static void refill(struct random *random)
 {
     uint8_t nonce[crypto_stream_chacha20_NONCEBYTES];
-    for (size_t i = 0; i < sizeof nonce; i++)
-        nonce[i] = (uint8_t)(random->block >> (8 * i));
+    bytes_store(random->block, nonce, sizeof nonce);
     crypto_stream_chacha20(random->pool, sizeof random->pool, nonce, random->key);
     random->block++;
     random->used = 0;
@@ -27,10 +26,9 @@ uint64_t random_u64(struct random *random)
 {
     if (random->used == sizeof random->pool)
         refill(random);
-    struct reader reader;
-    reader_init(&reader, bytes_of(random->pool + random->used, sizeof(uint64_t)));
-    random->used += sizeof(uint64_t);
-    return reader_u64(&reader);
+    uint64_t value = bytes_load(random->pool + random->used, sizeof value);
+    random->used += sizeof value;
+    return value;
 }
 
 void random_fill(struct random *random, void *out, size_t size)
@@ -51,4 +49,9 @@ uint64_t random_below(struct random *random, uint64_t bound)
         value = random_u64(random);
     while (value >= UINT64_MAX - surplus);
     return value % bound;
+}
+
+uint64_t random_place(struct random *random, uint64_t seen, size_t room)
+{
+    return seen < room ? seen : random_below(random, seen + 1);
 }

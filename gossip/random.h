@@ -21,5 +21,8 @@ uint64_t random_u64(struct random *random);
 void random_fill(struct random *random, void *out, size_t size);
 // Uniform in [0, bound); 0 when bound is 0.
 uint64_t random_below(struct random *random, uint64_t bound);
+// Reservoir sampling: which of `room` places the next one takes when `seen` came before it; from `room` on:
+// none.
+uint64_t random_place(struct random *random, uint64_t seen, size_t room);
 
 #endif

@@ -7,11 +7,9 @@
 #ifndef GOSSIP_RELAY_H
 #define GOSSIP_RELAY_H
 
-#include "proto/member.h"
-#include "proto/packet.h"
+#include "gossip/probe.h"
 
 struct gossip;
-struct members_node;
 
 enum { RELAY_COUNT_MAX = 512 };
 
@@ -20,10 +18,8 @@ struct relay {
     struct address asker_address;
     uint32_t asker_sequence;
     struct node_id target;
-    uint32_t sequence; // of our ping
-    struct address pinged;
-    uint64_t sent_ms;
-    int64_t sent_wall_ms;
+    uint32_t sequence;         // of our ping
+    struct probe_success ping; // when and where it went
     uint64_t deadline_ms;
     bool is_signing; // the NACK waits for the signature of a suspicion
 };
@@ -37,11 +33,11 @@ struct relays {
 void relay_deinit(struct relays *relays);
 void relay_begin(struct gossip *gossip, const struct node_id *asker, const struct address *address,
                  const struct packet *ask);
-// An ack from `from`: true when it answers a ping sent for another; *ret_relay is what was.
+// An ack from `from`: true when it answers a ping sent for another; *ret_ping is that ping.
 bool relay_acked(struct gossip *gossip, const struct node_id *from, uint32_t sequence,
-                 struct relay *ret_relay);
-// Our suspicion of `target` was signed: it goes out with the NACKs that wait for it. True if any did.
-bool relay_signed(struct gossip *gossip, const struct node_id *target, struct bytes envelope);
+                 struct probe_success *ret_ping);
+// Our suspicion of `target` was signed: it goes out with the NACKs that wait for it.
+void relay_signed(struct gossip *gossip, const struct node_id *target, struct bytes envelope);
 void relay_tick(struct gossip *gossip);
 uint64_t relay_deadline_ms(const struct relays *relays);
 // We were away: what we know of silence is worth nothing.

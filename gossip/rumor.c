@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/sorted.h"
+
 enum { MISFITS_MAX = 64 };
 
 static enum rumor_group group_of(uint8_t class)
@@ -12,14 +14,9 @@ static enum rumor_group group_of(uint8_t class)
     return class == RUMOR_ALIVE ? RUMOR_GROUP_ALIVE : RUMOR_GROUP_URGENT;
 }
 
-static struct rumor **newest_of(struct rumors *rumors, const struct rumor *rumor)
+static struct rumor_list *list_of(struct rumors *rumors, const struct rumor *rumor)
 {
-    return &rumors->newest[group_of(rumor->class)][rumor->sends];
-}
-
-static struct rumor **oldest_of(struct rumors *rumors, const struct rumor *rumor)
-{
-    return &rumors->oldest[group_of(rumor->class)][rumor->sends];
+    return &rumors->lists[group_of(rumor->class)][rumor->sends];
 }
 
 static bool is_unsent_urgent(const struct rumor *rumor)
@@ -27,17 +24,12 @@ static bool is_unsent_urgent(const struct rumor *rumor)
     return rumor->urgent && !rumor->sends;
 }
 
-static struct rumor **last_of(struct rumors *rumors, const struct rumor *rumor)
-{
-    return &rumors->last[group_of(rumor->class)][rumor->sends];
-}
-
 // The next newer one in the list that it is to stand in; NULL: it is the newest. What is told in one go comes
 // here in order, one behind the other, so the place of the one before is where to begin: from the newest on,
 // thousands would be passed each time.
-static struct rumor *find_newer(struct rumors *rumors, const struct rumor *rumor)
+static struct rumor *find_newer(const struct rumor_list *list, const struct rumor *rumor)
 {
-    struct rumor *newest = *newest_of(rumors, rumor), *newer = *last_of(rumors, rumor);
+    struct rumor *newest = list->newest, *newer = list->last;
     if (!newest || newest->serial < rumor->serial)
         return NULL;
     if (!newer)
@@ -51,21 +43,22 @@ static struct rumor *find_newer(struct rumors *rumors, const struct rumor *rumor
 
 static void rumor_link(struct rumors *rumors, struct rumor *rumor)
 {
-    rumor->newer = find_newer(rumors, rumor);
-    struct rumor **place = rumor->newer ? &rumor->newer->older : newest_of(rumors, rumor);
+    struct rumor_list *list = list_of(rumors, rumor);
+    rumor->newer = find_newer(list, rumor);
+    struct rumor **place = rumor->newer ? &rumor->newer->older : &list->newest;
     rumor->older = *place;
-    *(*place ? &(*place)->newer : oldest_of(rumors, rumor)) = rumor;
-    *place = *last_of(rumors, rumor) = rumor;
+    *(*place ? &(*place)->newer : &list->oldest) = rumor;
+    *place = list->last = rumor;
     rumors->unsent_urgent_count += is_unsent_urgent(rumor);
 }
 
 static void rumor_unlink(struct rumors *rumors, struct rumor *rumor)
 {
-    struct rumor **last = last_of(rumors, rumor);
-    if (*last == rumor)
-        *last = rumor->newer;
-    *(rumor->newer ? &rumor->newer->older : newest_of(rumors, rumor)) = rumor->older;
-    *(rumor->older ? &rumor->older->newer : oldest_of(rumors, rumor)) = rumor->newer;
+    struct rumor_list *list = list_of(rumors, rumor);
+    if (list->last == rumor)
+        list->last = rumor->newer;
+    *(rumor->newer ? &rumor->newer->older : &list->newest) = rumor->older;
+    *(rumor->older ? &rumor->older->newer : &list->oldest) = rumor->newer;
     rumors->unsent_urgent_count -= is_unsent_urgent(rumor);
 }
 
@@ -109,9 +102,7 @@ static void rumor_drop(struct rumors *rumors, struct rumor *rumor)
     size_t place = rumor_place(rumors, rumor->class, &rumor->key);
     rumor_unlink(rumors, rumor);
     rumors->group_count[group_of(rumor->class)]--;
-    rumors->count--;
-    memmove(rumors->index + place, rumors->index + place + 1,
-            (rumors->count - place) * sizeof *rumors->index);
+    SORTED_REMOVE(rumors->index, rumors->count, place);
     buffer_deinit(&rumor->data);
     free(rumor);
 }
@@ -125,8 +116,7 @@ void rumor_remove(struct rumors *rumors, uint8_t class, const struct hash *key)
 
 void rumor_remove_suspicions(struct rumors *rumors, const struct node_id *target)
 {
-    static const struct node_id first;
-    struct hash key = rumor_key(target, &first);
+    struct hash key = rumor_key(target, NULL); // before all of them
     for (;;) {
         size_t place = rumor_place(rumors, RUMOR_SUSPICION, &key);
         if (place == rumors->count || rumors->index[place]->class != RUMOR_SUSPICION ||
@@ -174,7 +164,7 @@ static void make_room(struct rumors *rumors)
 {
     for (size_t group = RUMOR_GROUP_COUNT; group-- > 0;) {
         for (size_t sends = RUMOR_SENDS_MAX + 1; sends-- > 0;) {
-            struct rumor *rumor = rumors->oldest[group][sends];
+            struct rumor *rumor = rumors->lists[group][sends].oldest;
             if (!rumor)
                 continue;
             rumor_drop(rumors, rumor);
@@ -188,19 +178,15 @@ static struct rumor *rumor_insert(struct rumors *rumors, const struct rumor_word
     if (rumors->count == RUMOR_COUNT_MAX)
         make_room(rumors);
     size_t place = rumor_place(rumors, words->class, &words->key);
-    GROW(rumors->index, rumors->count + 1, rumors->capacity);
-    memmove(rumors->index + place + 1, rumors->index + place,
-            (rumors->count - place) * sizeof *rumors->index);
     struct rumor *rumor = base_alloc(1, sizeof *rumor);
     rumor->class = words->class;
     rumor->key = words->key;
-    rumors->index[place] = rumor;
-    rumors->count++;
+    *SORTED_INSERT(rumors->index, rumors->count, rumors->capacity, place) = rumor;
     rumors->group_count[group_of(words->class)]++;
     return rumor;
 }
 
-int rumor_add(struct rumors *rumors, const struct rumor_words *words)
+int rumor_add(struct rumors *rumors, const struct rumor_words *words, uint64_t now_ms)
 {
     if (words->data.size > RUMOR_SIZE_MAX)
         return RUMOR_TOO_LARGE;
@@ -213,9 +199,9 @@ int rumor_add(struct rumors *rumors, const struct rumor_words *words)
         rumor = rumor_insert(rumors, words);
     rumor->urgent = words->urgent;
     rumor->is_vital = words->is_vital;
-    rumor->source = words->source;
+    rumor->source = words->from;
     rumor->sends = 0;
-    rumor->added_ms = words->now_ms;
+    rumor->added_ms = now_ms;
     rumor->serial = ++rumors->serial;
     rumors->urgent_serial += words->urgent;
     buffer_clear(&rumor->data);
@@ -273,7 +259,7 @@ static void pick_group(struct pick *pick, enum rumor_group group, size_t reserve
     unsigned misfits = 0; // looked at in vain; a long queue must not cost more than a packet is worth
     for (unsigned sends = 0; sends < pick->plan->sends_needed; sends++) {
         struct rumor *older = NULL;
-        for (struct rumor *rumor = pick->rumors->newest[group][sends]; rumor; rumor = older) {
+        for (struct rumor *rumor = pick->rumors->lists[group][sends].newest; rumor; rumor = older) {
             older = rumor->older;
             if (rumor->pick == pick->rumors->picks || !is_for(rumor, &pick->plan->to))
                 continue;
@@ -290,8 +276,8 @@ static void drop_told_enough(struct rumors *rumors, unsigned sends_needed)
 {
     for (size_t group = 0; group < RUMOR_GROUP_COUNT; group++)
         for (unsigned sends = sends_needed; sends <= RUMOR_SENDS_MAX; sends++)
-            while (rumors->newest[group][sends])
-                rumor_drop(rumors, rumors->newest[group][sends]);
+            while (rumors->lists[group][sends].newest)
+                rumor_drop(rumors, rumors->lists[group][sends].newest);
 }
 
 size_t rumor_pick(struct rumors *rumors, const struct rumor_plan *plan, rumor_put *put, void *context)

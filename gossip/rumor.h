@@ -43,15 +43,18 @@ struct rumor {
 
 enum rumor_group { RUMOR_GROUP_URGENT, RUMOR_GROUP_ALIVE, RUMOR_GROUP_NEWS, RUMOR_GROUP_COUNT };
 
+struct rumor_list { // those of a group that were sent equally often
+    struct rumor *newest, *oldest;
+    struct rumor *last; // the one linked last; NULL: it is gone
+};
+
 struct rumors {
     struct rumor **index; // owned, by class and key
     size_t count;
     size_t capacity;
     size_t group_count[RUMOR_GROUP_COUNT];
-    struct rumor *newest[RUMOR_GROUP_COUNT][RUMOR_SENDS_MAX + 1];
-    struct rumor *oldest[RUMOR_GROUP_COUNT][RUMOR_SENDS_MAX + 1]; // the other end of the same lists
-    struct rumor *last[RUMOR_GROUP_COUNT][RUMOR_SENDS_MAX + 1];   // the one linked last; NULL: it is gone
-    size_t unsent_urgent_count;                                   // urgent ones never sent
+    struct rumor_list lists[RUMOR_GROUP_COUNT][RUMOR_SENDS_MAX + 1];
+    size_t unsent_urgent_count; // urgent ones never sent
     uint64_t serial;
     uint64_t urgent_serial; // rises with each urgent one
     uint64_t picks;         // members told
@@ -59,16 +62,16 @@ struct rumors {
 
 struct rumor_words {
     uint8_t class;
-    bool urgent, is_vital;
     struct hash key;
-    struct node_id source;
-    struct bytes data; // copied
-    uint64_t now_ms;
+    struct bytes data;   // copied; at most RUMOR_SIZE_MAX
+    struct node_id from; // who told us; zero: we ourselves
+    bool urgent;         // pushed at once instead of with the next round
+    bool is_vital;       // told in a flood as well: comparing tables does not bring it
 };
 
 void rumor_deinit(struct rumors *rumors);
 // 0, RUMOR_TOO_LARGE or RUMOR_KNOWN. What replaces an older one starts again from no sends.
-int rumor_add(struct rumors *rumors, const struct rumor_words *words);
+int rumor_add(struct rumors *rumors, const struct rumor_words *words, uint64_t now_ms);
 void rumor_remove(struct rumors *rumors, uint8_t class, const struct hash *key);
 // Accusations of `target`, which a newer claim of its own has made void.
 void rumor_remove_suspicions(struct rumors *rumors, const struct node_id *target);

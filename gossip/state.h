@@ -1,7 +1,7 @@
 // state.h - the body of struct gossip, for the rooms of gossip/ only.
 //
 // Each room works on its own part: probe and relay ask, judge decides, mismatch compares, courier packs,
-// hear unpacks; gossip.c is the front door.
+// gossip_receive unpacks; gossip.c is the front door.
 #ifndef GOSSIP_STATE_H
 #define GOSSIP_STATE_H
 
@@ -10,9 +10,13 @@
 #include "gossip/outputs.h"
 #include "gossip/probe.h"
 #include "gossip/relay.h"
-#include "gossip/seen.h"
 
-enum { STATE_TELLER_COUNT_MAX = 8 };
+enum { STATE_TELLER_COUNT_MAX = 8, STATE_SEEN_COUNT = 1024 };
+
+struct state_seen { // a piece of news that came by just now
+    uint64_t hash;
+    uint64_t until_ms;
+};
 
 struct gossip {
     uint64_t interval_ms;
@@ -24,7 +28,7 @@ struct gossip {
     struct relays relays;
     struct rumors rumors;
     struct mismatch mismatch;
-    struct seen seen;
+    struct state_seen seen[STATE_SEEN_COUNT];
     struct outputs outbox;
 
     struct packet_summary summary; // without the members, which are asked each time

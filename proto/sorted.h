@@ -33,7 +33,7 @@ void sorted_open(void *array, size_t count, size_t at, size_t size);
 #define SORTED_INSERT(array, count, capacity, at)                                                            \
     (GROW(array, (count) + 1, capacity), sorted_open(array, (count)++, at, sizeof *(array)), &(array)[at])
 
-// Moves those behind `at` back by one.
+// Moves those behind `at` back by one: any array keeps the order it has.
 void sorted_close(void *array, size_t count, size_t at, size_t size);
 #define SORTED_REMOVE(array, count, at) sorted_close(array, (count)--, at, sizeof *(array))
 

@@ -298,7 +298,7 @@ static void perform(struct support_fleet *fleet, size_t i, const struct gossip_o
         node->news_count++;
         node->news_ms = fleet->now_ms;
         if (fleet->retells) {
-            struct gossip_news news = {
+            struct rumor_words news = {
                 .class = output->class, .data = output->data, .from = output->node, .urgent = true};
             memcpy(news.key.b, output->data.data, MIN_OF(output->data.size, sizeof news.key.b));
             assert(gossip_spread(node->gossip, &news) != RUMOR_TOO_LARGE);

@@ -244,7 +244,7 @@ static void a_new_address_that_does_not_answer_is_sent_no_news(void **state)
     assert_int_equal(support_fleet_view(fleet, 0, 4)->reached.ip_size, 0);
     for (size_t time = 0; time < 20; time++) {
         uint8_t data[64] = {(uint8_t)(time + 1)};
-        struct gossip_news news = {.class = RUMOR_NEWS, .data = bytes_of(data, sizeof data), .urgent = true};
+        struct rumor_words news = {.class = RUMOR_NEWS, .data = bytes_of(data, sizeof data), .urgent = true};
         struct gossip_output output;
         news.key.b[0] = data[0];
         support_fleet_run(fleet, 50);

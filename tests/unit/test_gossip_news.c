@@ -26,7 +26,7 @@ static void say(const char *what, uint64_t value, const char *unit)
 static void tell(struct support_fleet *fleet, uint32_t number, size_t size)
 {
     uint8_t data[RUMOR_SIZE_MAX] = {0};
-    struct gossip_news news = {.class = RUMOR_NEWS, .data = bytes_of(data, size), .urgent = true};
+    struct rumor_words news = {.class = RUMOR_NEWS, .data = bytes_of(data, size), .urgent = true};
     memcpy(data, &number, sizeof number);
     memcpy(news.key.b, data, sizeof news.key.b);
     support_fleet_run(fleet, 0);
@@ -280,7 +280,7 @@ static void what_is_vital_is_told_in_a_flood(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(4, 6);
-    const struct gossip_news news = {.class = RUMOR_NEWS, .data = bytes_of_text("revoked"), .is_vital = true};
+    const struct rumor_words news = {.class = RUMOR_NEWS, .data = bytes_of_text("revoked"), .is_vital = true};
     gossip_flood(fleet->nodes[0].gossip);
     assert_int_equal(gossip_spread(fleet->nodes[0].gossip, &news), 0);
     gossip_flood(fleet->nodes[0].gossip);

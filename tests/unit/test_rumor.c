@@ -36,7 +36,7 @@ static int add(struct rumors *rumors, uint8_t class, uint8_t key, size_t size, u
     static uint8_t data[2 * LIMIT_DATAGRAM_SIZE_MAX];
     memset(data, fill, sizeof data);
     struct rumor_words words = {.class = class, .key = {{key}}, .data = bytes_of(data, size)};
-    return rumor_add(rumors, &words);
+    return rumor_add(rumors, &words, 0);
 }
 
 static struct packed pick(struct rumors *rumors, uint8_t to, size_t room, unsigned sends)
@@ -118,12 +118,12 @@ static void nobody_is_told_what_it_told_us_nor_who_it_is(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
-    struct rumor_words words = {.class = RUMOR_NEWS, .source = node_of(5), .data = bytes_of("x", 1)};
-    assert_int_equal(rumor_add(&rumors, &words), 0);
+    struct rumor_words words = {.class = RUMOR_NEWS, .from = node_of(5), .data = bytes_of("x", 1)};
+    assert_int_equal(rumor_add(&rumors, &words, 0), 0);
     struct node_id six = node_of(6);
     words =
         (struct rumor_words){.class = RUMOR_ALIVE, .key = rumor_key(&six, NULL), .data = bytes_of("y", 1)};
-    assert_int_equal(rumor_add(&rumors, &words), 0);
+    assert_int_equal(rumor_add(&rumors, &words, 0), 0);
     assert_int_equal(pick(&rumors, 5, 1000, 4).count, 1);
     assert_int_equal(pick(&rumors, 6, 1000, 4).count, 1);
     assert_int_equal(pick(&rumors, 7, 1000, 4).count, 2);
@@ -208,8 +208,8 @@ static void what_nobody_can_be_told_expires(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
-    struct rumor_words words = {.class = RUMOR_NEWS, .data = bytes_of("x", 1), .now_ms = 1000};
-    assert_int_equal(rumor_add(&rumors, &words), 0);
+    struct rumor_words words = {.class = RUMOR_NEWS, .data = bytes_of("x", 1)};
+    assert_int_equal(rumor_add(&rumors, &words, 1000), 0);
     rumor_expire(&rumors, 1000 + RUMOR_AGE_MS_MAX - 1);
     assert_int_equal(rumors.count, 1);
     rumor_expire(&rumors, 1000 + RUMOR_AGE_MS_MAX);
@@ -226,7 +226,7 @@ static void accusations_of_one_target_can_be_dropped(void **state)
             struct node_id about = node_of(target), by = node_of(accuser);
             struct rumor_words words = {
                 .class = RUMOR_SUSPICION, .key = rumor_key(&about, &by), .data = bytes_of("x", 1)};
-            assert_int_equal(rumor_add(&rumors, &words), 0);
+            assert_int_equal(rumor_add(&rumors, &words, 0), 0);
         }
     }
     struct node_id two = node_of(2);
@@ -244,7 +244,7 @@ static void the_queue_is_bounded(void **state)
     for (uint32_t i = 0; i < RUMOR_COUNT_MAX + 100; i++) {
         struct rumor_words words = {.class = RUMOR_NEWS, .data = bytes_of("x", 1)};
         memcpy(words.key.b, &i, sizeof i);
-        assert_int_equal(rumor_add(&rumors, &words), 0);
+        assert_int_equal(rumor_add(&rumors, &words, 0), 0);
     }
     assert_int_equal(rumors.count, RUMOR_COUNT_MAX);
     assert_int_equal(add(&rumors, RUMOR_SUSPICION, 1, 100, 0), 0); // news makes room for it
@@ -262,7 +262,7 @@ static void news_is_forgotten_without_the_members(void **state)
     for (uint16_t i = 0; i <= RUMOR_FLOOD_COUNT; i++) {
         struct rumor_words words = {.class = RUMOR_NEWS, .data = bytes_of(data, sizeof data)};
         memcpy(words.key.b, &i, sizeof i);
-        assert_int_equal(rumor_add(&rumors, &words), 0);
+        assert_int_equal(rumor_add(&rumors, &words, 0), 0);
     }
     rumor_forget_news(&rumors);
     assert_int_equal(rumors.count, 1);

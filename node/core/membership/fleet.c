@@ -62,7 +62,7 @@ void fleet_sign_self(struct fleet *fleet, struct buffer *out)
 void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes envelope,
                   const struct node_id *from)
 {
-    struct gossip_news news = {
+    struct rumor_words news = {
         .key = id->hash, .urgent = true, .is_vital = envelope.data[0] == ENVELOPE_AUTHORITY};
     bool fits = envelope.size <= LIMIT_RUMOUR_RECORD_SIZE_MAX && envelope.size <= RUMOR_SIZE_MAX;
     news.class = fits ? FLEET_CLASS_RECORD : FLEET_CLASS_ID;
