@@ -29,24 +29,14 @@ static bool find_entry(const struct authority_log *log, uint64_t number, const s
     return sorted_find(SORTED(log->entries, log->entry_count, compare_entries), &place, ret_at);
 }
 
-static int compare_operators(const void *element, const void *id)
-{
-    return memcmp(&((const struct authority_log_operator *)element)->id, id, sizeof(struct node_id));
-}
-
 static bool find_operator(const struct authority_log *log, const struct node_id *id, size_t *ret_at)
 {
-    return sorted_find(SORTED(log->operators, log->operator_count, compare_operators), id, ret_at);
-}
-
-static int compare_revocations(const void *element, const void *id)
-{
-    return memcmp(&((const struct authority_log_revocation *)element)->id, id, sizeof(struct node_id));
+    return sorted_find(SORTED(log->operators, log->operator_count, sorted_by_node), id, ret_at);
 }
 
 static bool find_revocation(const struct authority_log *log, const struct node_id *id, size_t *ret_at)
 {
-    return sorted_find(SORTED(log->revocations, log->revocation_count, compare_revocations), id, ret_at);
+    return sorted_find(SORTED(log->revocations, log->revocation_count, sorted_by_node), id, ret_at);
 }
 
 // --- what the entries add up to ----------------------------------------------
@@ -107,17 +97,12 @@ static bool has_prefix(const struct authority_log_revocation *revocation, const 
 // What the parts that end with `last` name, ascending.
 static void kept_collect(const struct authority_log_entry *last, struct authority_log_revocation *ret)
 {
-    size_t count = 0, kept = 0;
+    size_t count = 0, capacity = 0;
     for (const struct authority_log_entry *part = last; part; part = revocation_part_before(part))
-        count += part->entry.revoke.keep_count;
-    ret->kept = base_alloc(count + 1, sizeof *ret->kept);
-    for (const struct authority_log_entry *part = last; part; part = revocation_part_before(part)) {
-        if (part->entry.revoke.keep_count)
-            memcpy(ret->kept + kept, part->entry.revoke.keep,
-                   part->entry.revoke.keep_count * sizeof *ret->kept);
-        kept += part->entry.revoke.keep_count;
-    }
-    qsort(ret->kept, count, sizeof *ret->kept, compare_prefixes);
+        for (size_t i = 0; i < part->entry.revoke.keep_count; i++)
+            *APPEND(ret->kept, count, capacity) = part->entry.revoke.keep[i];
+    if (count)
+        qsort(ret->kept, count, sizeof *ret->kept, compare_prefixes);
     for (size_t i = 0; i < count; i++)
         if (!ret->kept_count || compare_prefixes(&ret->kept[ret->kept_count - 1], &ret->kept[i]) != 0)
             ret->kept[ret->kept_count++] = ret->kept[i];
@@ -135,23 +120,22 @@ static void kept_narrow(struct authority_log_revocation *revocation,
 
 static void revocation_apply(struct authority_log *log, const struct authority_log_entry *entry)
 {
-    struct authority_log_revocation named = {0};
-    kept_collect(entry, &named);
     struct node_id id = node_id_of(&entry->entry.revoke.key);
+    struct authority_log_revocation named = {.id = id,
+                                             .key = entry->entry.revoke.key,
+                                             .stamp = entry->entry.revoke.stamp,
+                                             .number = entry->number};
+    kept_collect(entry, &named);
     size_t index;
     if (!find_revocation(log, &id, &index)) {
-        struct authority_log_revocation *added =
-            SORTED_INSERT(log->revocations, log->revocation_count, log->revocation_capacity, index);
-        *added = (struct authority_log_revocation){
-            id, entry->entry.revoke.key, UINT64_MAX, UINT64_MAX, named.kept, named.kept_count};
-        named.kept = NULL;
+        *SORTED_INSERT(log->revocations, log->revocation_count, log->revocation_capacity, index) = named;
+        return;
     }
     struct authority_log_revocation *revocation = &log->revocations[index];
-    if (named.kept)
-        kept_narrow(revocation, &named);
+    kept_narrow(revocation, &named);
     free(named.kept);
-    revocation->stamp = MIN_OF(revocation->stamp, entry->entry.revoke.stamp);
-    revocation->number = MIN_OF(revocation->number, entry->number);
+    revocation->stamp = MIN_OF(revocation->stamp, named.stamp);
+    revocation->number = MIN_OF(revocation->number, named.number);
 }
 
 // Which of two entries that follow the same one is in force.
@@ -221,18 +205,13 @@ static bool branch_revokes(const struct authority_log_entry *end, const struct p
     return false;
 }
 
-static bool entry_is_first(const struct authority_log *log, const struct authority_entry *entry)
-{
-    return entry->number == 1 && hash_equal(&entry->previous, &log->fleet.hash);
-}
-
 // Where a verified entry hangs: 0 and *ret_previous, or why it cannot.
 static int entry_place(const struct authority_log *log, const struct authority_entry *entry,
                        const struct public_key *signer, const struct authority_log_entry **ret_previous,
                        uint64_t *ret_needed)
 {
     const struct authority_log_entry *previous = NULL;
-    if (entry->number == 0 || (entry->number == 1 && !entry_is_first(log, entry)))
+    if (entry->number == 0 || (entry->number == 1 && !hash_equal(&entry->previous, &log->fleet.hash)))
         return AUTHORITY_LOG_MALFORMED;
     if (entry->number > 1) {
         size_t index;
@@ -278,13 +257,6 @@ static void entry_free(struct authority_log_entry *entry)
     buffer_deinit(&entry->envelope);
     arena_deinit(&entry->arena);
     free(entry);
-}
-
-static void entry_keep(struct authority_log *log, struct authority_log_entry *entry)
-{
-    size_t index;
-    (void)find_entry(log, entry->number, &entry->id.hash, &index);
-    *SORTED_INSERT(log->entries, log->entry_count, log->entry_capacity, index) = entry;
 }
 
 // Takes a verified, placed entry into the sums. The usual one follows the head and only adds to them.
@@ -343,7 +315,9 @@ int authority_log_add(struct authority_log *log, struct bytes input, uint64_t *r
         entry_free(entry);
         return outcome;
     }
-    entry_keep(log, entry);
+    size_t index;
+    (void)find_entry(log, entry->number, &id.hash, &index);
+    *SORTED_INSERT(log->entries, log->entry_count, log->entry_capacity, index) = entry;
     return entry_settle(log, entry);
 }
 

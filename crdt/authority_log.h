@@ -40,7 +40,7 @@ struct authority_log_grant {
 };
 
 struct authority_log_revocation {
-    struct node_id id;
+    struct node_id id; // first
     struct public_key key;
     uint64_t stamp;             // the earliest of all revocations of this key
     uint64_t number;            // the lowest number that revokes it
@@ -49,7 +49,7 @@ struct authority_log_revocation {
 };
 
 struct authority_log_operator {
-    struct node_id id;
+    struct node_id id; // first
     struct public_key key;
     const char *name;                   // as last given
     struct authority_log_grant *grants; // owned by the log; ascending by number, the last is the present one

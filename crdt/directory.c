@@ -2,7 +2,6 @@
 
 #include "crdt/permission.h"
 #include "crdt/scope.h"
-#include "crdt/stamp.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -114,7 +113,8 @@ static int judge_admission(const struct directory *directory, const struct autho
     int outcome = judge_time(log, invite, record);
     if (outcome)
         return outcome;
-    const struct directory_record *other = directory_record_of_use(tree_find(&directory->uses, admission));
+    struct tree_node *use = tree_find(&directory->uses, admission);
+    const struct directory_record *other = use ? CONTAINER_OF(use, struct directory_record, by_use) : NULL;
     return other && memcmp(&other->id, &record->id, sizeof other->id) < 0 ? DIRECTORY_USE_TAKEN : 0;
 }
 
@@ -150,28 +150,17 @@ static int judge(const struct directory *directory, const struct authority_log *
 
 // --- putting records in force ------------------------------------------------
 
-static const struct public_key *subject_key(const struct directory_record *record)
-{
-    return record->kind == ENVELOPE_ADMISSION ? &record->body.admission.node_key
-                                              : &record->body.node.node_key;
-}
-
 static struct directory_node *node_of(struct directory *directory, const struct directory_record *record)
 {
     struct directory_node *node = node_find(directory, &record->subject);
     if (!node) {
         node = base_alloc(1, sizeof *node);
         node->id = record->subject;
-        node->key = *subject_key(record);
+        node->key =
+            record->kind == ENVELOPE_ADMISSION ? record->body.admission.node_key : record->body.node.node_key;
         tree_add(&directory->nodes, &node->by_id, &node->id);
     }
     return node;
-}
-
-static void drop(struct directory *directory, struct directory_record *record)
-{
-    record_queue_add(&directory->dropped, &record->id);
-    directory_record_free(record);
 }
 
 // Older keys make room for newer ones.
@@ -180,10 +169,11 @@ static void replace_keys(struct directory *directory, struct directory_node *nod
     struct directory_record *old = node->keys;
     if (!old)
         return;
-    directory_node_remove(node, old);
+    node->keys = NULL;
     tree_remove(&directory->records, &old->id);
     fingerprint_remove(&directory->live, &old->id.hash);
-    drop(directory, old);
+    record_queue_add(&directory->dropped, &old->id);
+    directory_record_free(old);
 }
 
 static void apply(struct directory *directory, const struct authority_log *log,
@@ -311,14 +301,6 @@ static bool is_full(const struct directory *directory, const struct directory_re
            (is_new_node && directory->nodes.count >= LIMIT_MEMBER_COUNT_MAX);
 }
 
-// A second admission for a use, with the lower id: the first loses its place, and all that rests on it.
-static void displace(struct directory *directory, const struct authority_log *log,
-                     struct directory_record *record)
-{
-    put_aside(directory, record);
-    directory_recheck(directory, log);
-}
-
 static int add(struct directory *directory, const struct authority_log *log, struct bytes input,
                bool is_trusted)
 {
@@ -338,7 +320,10 @@ static int add(struct directory *directory, const struct authority_log *log, str
         return outcome;
     }
     if (record->kind == ENVELOPE_ADMISSION && tree_find(&directory->uses, &record->body.admission)) {
-        displace(directory, log, record);
+        // A second admission for a use, with the lower id: the first loses its place, and all that rests on
+        // it.
+        put_aside(directory, record);
+        directory_recheck(directory, log);
         return 0;
     }
     apply(directory, log, record);
@@ -357,22 +342,4 @@ int directory_add(struct directory *directory, const struct authority_log *log, 
 int directory_restore(struct directory *directory, const struct authority_log *log, struct bytes envelope)
 {
     return add(directory, log, envelope, true);
-}
-
-size_t directory_restore_all(struct directory *directory, const struct authority_log *log,
-                             const struct bytes *envelopes, size_t count)
-{
-    bool *is_done = base_alloc(count, sizeof *is_done);
-    size_t restored = 0;
-    for (size_t before = SIZE_MAX; before != restored;) {
-        before = restored;
-        for (size_t i = 0; i < count; i++) {
-            if (is_done[i] || add(directory, log, envelopes[i], true) != 0)
-                continue;
-            is_done[i] = true;
-            restored++;
-        }
-    }
-    free(is_done);
-    return restored;
 }

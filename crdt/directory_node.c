@@ -22,19 +22,6 @@ void directory_node_add(struct directory_node *node, struct directory_record *re
     *link = record;
 }
 
-void directory_node_remove(struct directory_node *node, struct directory_record *record)
-{
-    if (node->keys == record) {
-        node->keys = NULL;
-        return;
-    }
-    struct directory_record **link = &node->records;
-    while (*link != record)
-        link = &(*link)->next;
-    *link = record->next;
-    record->next = NULL;
-}
-
 const struct directory_record *directory_node_find_record(const struct directory_node *node,
                                                           const struct hash *id)
 {
@@ -150,8 +137,6 @@ static void take_keys(struct directory_node *node)
         return;
     const struct node_keys *keys = &node->keys->body.keys;
     node->datagram_key = keys->datagram_key;
-    node->keys_serial = keys->serial;
-    node->keys_record = node->keys->id;
     node->version = keys->version;
 }
 

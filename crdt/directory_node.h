@@ -17,10 +17,8 @@ struct directory_node {
     size_t role_count;
     uint64_t serial;         // of the node record in force; 0: an admission is
     struct record_id record; // the admission or node record in force
-    bool has_keys;           // the next four only then
+    bool has_keys;           // the next two only then
     struct public_key datagram_key;
-    uint64_t keys_serial;
-    struct record_id keys_record;
     const char *version; // of the software
     bool is_revoked;     // by the root, or expelled by an operator: nobody talks to it
     bool is_expelled;
@@ -32,7 +30,6 @@ struct directory_node {
 };
 
 void directory_node_add(struct directory_node *node, struct directory_record *record);
-void directory_node_remove(struct directory_node *node, struct directory_record *record);
 // The live admission or node record of this node with this id, or NULL.
 const struct directory_record *directory_node_find_record(const struct directory_node *node,
                                                           const struct hash *id);

@@ -76,11 +76,6 @@ int directory_record_compare_use(const struct tree_node *node, const void *admis
     return order ? order : (mine->use > wanted->use) - (mine->use < wanted->use);
 }
 
-struct directory_record *directory_record_of_use(struct tree_node *node)
-{
-    return node ? CONTAINER_OF(node, struct directory_record, by_use) : NULL;
-}
-
 bool directory_record_allows_name(const struct invite *invite, const char *name)
 {
     size_t size = strlen(invite->name_pattern);

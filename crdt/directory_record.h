@@ -36,7 +36,6 @@ struct bytes directory_record_bytes(const struct directory_record *record);
 int directory_record_compare(const struct tree_node *node, const void *id);
 // Of nodes embedded as by_use, with an admission as the key: by invite, then use.
 int directory_record_compare_use(const struct tree_node *node, const void *admission);
-struct directory_record *directory_record_of_use(struct tree_node *node); // NULL stays NULL
 
 // Whether an invite lets a node have this name.
 bool directory_record_allows_name(const struct invite *invite, const char *name);

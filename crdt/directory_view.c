@@ -59,12 +59,6 @@ void directory_settle_names(struct directory *directory)
 
 // --- proof -------------------------------------------------------------------
 
-struct proof {
-    const struct directory *directory;
-    struct tree visited; // struct proof_node, by node id
-    struct record_queue *queue;
-};
-
 struct proof_node {
     struct tree_node by_id; // first
     struct node_id id;
@@ -82,14 +76,18 @@ struct proof_step {
     bool is_expanded;
 };
 
-struct proof_stack {
+struct proof {
+    const struct directory *directory;
+    struct tree visited; // struct proof_node, by node id
     struct proof_step *steps;
-    size_t count, capacity;
+    size_t step_count, step_capacity;
 };
 
-static void stack_push(struct proof_stack *stack, const struct directory_node *node)
+static void proof_push(struct proof *proof, const struct node_id *id)
 {
-    *APPEND(stack->steps, stack->count, stack->capacity) = (struct proof_step){.node = node};
+    const struct directory_node *node = directory_find(proof->directory, id);
+    if (node && !tree_find(&proof->visited, id))
+        *APPEND(proof->steps, proof->step_count, proof->step_capacity) = (struct proof_step){.node = node};
 }
 
 static bool proof_visit(struct proof *proof, const struct node_id *id)
@@ -102,53 +100,46 @@ static bool proof_visit(struct proof *proof, const struct node_id *id)
     return true;
 }
 
-static void proof_expand(const struct proof *proof, const struct directory_node *node,
-                         struct proof_stack *stack)
+static void proof_expand(struct proof *proof, const struct directory_node *node)
 {
-    for (const struct directory_record *record = node->records; record; record = record->next) {
-        const struct directory_node *signer =
-            record->kind == ENVELOPE_ADMISSION ? directory_find(proof->directory, &record->signer) : NULL;
-        if (signer && !tree_find(&proof->visited, &signer->id))
-            stack_push(stack, signer);
-    }
+    for (const struct directory_record *record = node->records; record; record = record->next)
+        if (record->kind == ENVELOPE_ADMISSION)
+            proof_push(proof, &record->signer);
 }
 
-static void proof_emit(const struct proof *proof, const struct directory_node *node)
+static void proof_emit(const struct directory_node *node, struct record_queue *queue)
 {
     for (const struct directory_record *record = node->records; record; record = record->next) {
         if (record->invite)
-            record_queue_add(proof->queue, &record->invite->id);
-        record_queue_add(proof->queue, &record->id);
+            record_queue_add(queue, &record->invite->id);
+        record_queue_add(queue, &record->id);
     }
     if (node->keys)
-        record_queue_add(proof->queue, &node->keys->id);
+        record_queue_add(queue, &node->keys->id);
 }
 
 void directory_prove(const struct directory *directory, const struct node_id *id, struct record_queue *queue)
 {
-    struct proof proof = {.directory = directory, .queue = queue};
-    struct proof_stack stack = {0};
+    struct proof proof = {.directory = directory};
     tree_init(&proof.visited, compare_proof_node);
-    const struct directory_node *wanted = directory_find(directory, id);
-    if (wanted)
-        stack_push(&stack, wanted);
-    while (stack.count) {
-        struct proof_step *step = &stack.steps[stack.count - 1];
+    proof_push(&proof, id);
+    while (proof.step_count) {
+        struct proof_step *step = &proof.steps[proof.step_count - 1];
         const struct directory_node *node = step->node;
         if (step->is_expanded) {
-            stack.count--;
-            proof_emit(&proof, node);
+            proof.step_count--;
+            proof_emit(node, queue);
         } else if (proof_visit(&proof, &node->id)) {
             step->is_expanded = true;
-            proof_expand(&proof, node, &stack);
+            proof_expand(&proof, node);
         } else {
-            stack.count--;
+            proof.step_count--;
         }
     }
     struct tree_node *visited;
     while ((visited = tree_take_any(&proof.visited)))
         free(visited);
-    free(stack.steps);
+    free(proof.steps);
 }
 
 // --- replication -------------------------------------------------------------
@@ -156,11 +147,6 @@ void directory_prove(const struct directory *directory, const struct node_id *id
 struct hash directory_fingerprint(const struct directory *directory)
 {
     return fingerprint_hash(&directory->live);
-}
-
-static int item_order(const void *a, const void *b)
-{
-    return reconcile_item_compare(a, b);
 }
 
 struct reconcile_view directory_live(struct directory *directory)
@@ -175,7 +161,7 @@ struct reconcile_view directory_live(struct directory *directory)
             directory->listed[i] = (struct reconcile_item){record->stamp, record->id.hash};
             node = tree_find_after(&directory->records, &record->id);
         }
-        qsort(directory->listed, count, sizeof *directory->listed, item_order);
+        qsort(directory->listed, count, sizeof *directory->listed, reconcile_item_compare);
         directory->listed_generation = directory->generation;
     }
     return (struct reconcile_view){directory->listed, count};
@@ -205,5 +191,5 @@ const char *directory_outcome_text(int outcome)
         [DIRECTORY_NOT_YOURS] = "keys that name the admission of another node",
         [DIRECTORY_FULL] = "the directory is full",
     };
-    return outcome >= 0 && (size_t)outcome < COUNT_OF(texts) ? texts[outcome] : "refused";
+    return TEXT_AT(texts, outcome, "refused");
 }

@@ -1,7 +1,6 @@
 #include "crdt/event_set.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "crdt/permission.h"
 #include "crdt/scope.h"
@@ -52,50 +51,26 @@ static int compare(const void *element, const void *place)
     return reconcile_item_compare(&there, place);
 }
 
-// How many items come before this place.
-static size_t position(const struct event_set *set, const struct reconcile_item *place)
+static bool find_signer(const struct event_set *set, const struct node_id *id, size_t *ret_at)
 {
-    size_t at;
-    (void)sorted_find(SORTED(set->items, set->count, compare), place, &at);
-    return at;
-}
-
-static int compare_signers(const void *element, const void *id)
-{
-    return id_compare(&((const struct event_set_signer *)element)->id, id, sizeof(struct node_id));
-}
-
-static bool find_signer_place(const struct event_set *set, const struct node_id *id, size_t *ret_at)
-{
-    return sorted_find(SORTED(set->signers, set->signer_count, compare_signers), id, ret_at);
-}
-
-static struct event_set_signer *find_signer(const struct event_set *set, const struct node_id *id)
-{
-    size_t at;
-    return find_signer_place(set, id, &at) ? &set->signers[at] : NULL;
+    return sorted_find(SORTED(set->signers, set->signer_count, sorted_by_node), id, ret_at);
 }
 
 static void count_signer(struct event_set *set, const struct node_id *id)
 {
     size_t at;
-    if (find_signer_place(set, id, &at)) {
-        set->signers[at].count++;
-        return;
-    }
-    struct event_set_signer *added = SORTED_INSERT(set->signers, set->signer_count, set->signer_capacity, at);
-    *added = (struct event_set_signer){*id, 1};
+    if (!find_signer(set, id, &at))
+        SORTED_INSERT(set->signers, set->signer_count, set->signer_capacity, at)->id = *id;
+    set->signers[at].count++;
 }
 
 static void uncount_signer(struct event_set *set, const struct node_id *id)
 {
     size_t at;
-    bool found = find_signer_place(set, id, &at);
+    bool found = find_signer(set, id, &at);
     assert(found);
-    if (--set->signers[at].count)
-        return;
-    set->signer_count--;
-    memmove(&set->signers[at], &set->signers[at + 1], (set->signer_count - at) * sizeof *set->signers);
+    if (!--set->signers[at].count)
+        SORTED_REMOVE(set->signers, set->signer_count, at);
 }
 
 const struct event_set_item *event_set_find(const struct event_set *set, const struct hash *id)
@@ -108,8 +83,7 @@ const struct event_set_item *event_set_find(const struct event_set *set, const s
 static void drop_at(struct event_set *set, size_t at)
 {
     struct event_set_item *item = set->items[at];
-    set->count--;
-    memmove(&set->items[at], &set->items[at + 1], (set->count - at) * sizeof(struct event_set_item *));
+    SORTED_REMOVE(set->items, set->count, at);
     tree_remove(&set->by_id, &item->id);
     uncount_signer(set, &item->signer);
     fingerprint_remove(&set->live, &item->id.hash);
@@ -130,8 +104,8 @@ static size_t newest_of(const struct event_set *set, const struct node_id *signe
 // The item that would have to go for one more of this signer; SIZE_MAX: there is room.
 static size_t surplus(const struct event_set *set, const struct node_id *signer)
 {
-    const struct event_set_signer *counted = find_signer(set, signer);
-    if (counted && counted->count >= EVENT_SET_SIGNER_COUNT_MAX)
+    size_t at;
+    if (find_signer(set, signer, &at) && set->signers[at].count >= EVENT_SET_SIGNER_COUNT_MAX)
         return newest_of(set, signer);
     return set->count >= LIMIT_EVENT_COUNT_MAX ? set->count - 1 : SIZE_MAX;
 }
@@ -142,9 +116,9 @@ static void keep(struct event_set *set, struct event_set_item *item)
     if (last != SIZE_MAX)
         drop_at(set, last);
     const struct reconcile_item place = place_of(item);
-    size_t at = position(set, &place);
-    struct event_set_item **added = SORTED_INSERT(set->items, set->count, set->capacity, at);
-    *added = item;
+    size_t at;
+    (void)sorted_find(SORTED(set->items, set->count, compare), &place, &at);
+    *SORTED_INSERT(set->items, set->count, set->capacity, at) = item;
     tree_add(&set->by_id, &item->by_id, &item->id);
     count_signer(set, &item->signer);
     fingerprint_add(&set->live, &item->id.hash);
@@ -242,16 +216,16 @@ static int find_room(const struct event_set *set, const struct event_set_item *i
 
 static int verify(const struct event_set *set, const struct arrival *arrival)
 {
-    struct record_id id;
     if (arrival->is_trusted)
         return 0;
-    if (envelope_verify(&arrival->envelope, &arrival->trust->log->fleet, arrival->key, &id))
+    if (envelope_verify(&arrival->envelope, &arrival->trust->log->fleet, arrival->key, NULL))
         return EVENT_SET_FORGED;
     return event_set_find(set, &arrival->item.id.hash) ? EVENT_SET_KNOWN : 0;
 }
 
 // With `wall_ms` from a person; without, from a peer or the disk. What costs least comes first.
-static int arrive(struct event_set *set, struct arrival *arrival, struct bytes input, const int64_t *wall_ms)
+static int arrive(struct event_set *set, struct arrival *arrival, struct bytes input, const int64_t *wall_ms,
+                  struct record_id *ret_id)
 {
     int outcome = read(arrival, input);
     if (!outcome && arrival->item.expires_ms <= set->pruned_ms)
@@ -266,6 +240,8 @@ static int arrive(struct event_set *set, struct arrival *arrival, struct bytes i
         outcome = judge(arrival->trust, &arrival->item);
     if (!outcome)
         outcome = verify(set, arrival);
+    if (!outcome || outcome == EVENT_SET_KNOWN)
+        *ret_id = arrival->item.id;
     if (outcome)
         return outcome;
     struct event_set_item *item = base_copy(&arrival->item, sizeof arrival->item);
@@ -277,27 +253,19 @@ static int arrive(struct event_set *set, struct arrival *arrival, struct bytes i
 int event_set_add(struct event_set *set, const struct event_set_trust *trust, struct bytes envelope,
                   struct record_id *ret_id)
 {
-    struct arrival arrival = {.trust = trust};
-    int outcome = arrive(set, &arrival, envelope, NULL);
-    if (outcome == 0 || outcome == EVENT_SET_KNOWN)
-        *ret_id = arrival.item.id;
-    return outcome;
+    return arrive(set, &(struct arrival){.trust = trust}, envelope, NULL, ret_id);
 }
 
 int event_set_submit(struct event_set *set, const struct event_set_trust *trust, struct bytes envelope,
                      int64_t wall_ms, struct record_id *ret_id)
 {
-    struct arrival arrival = {.trust = trust};
-    int outcome = arrive(set, &arrival, envelope, &wall_ms);
-    if (outcome == 0 || outcome == EVENT_SET_KNOWN)
-        *ret_id = arrival.item.id;
-    return outcome;
+    return arrive(set, &(struct arrival){.trust = trust}, envelope, &wall_ms, ret_id);
 }
 
 int event_set_restore(struct event_set *set, const struct event_set_trust *trust, struct bytes envelope)
 {
-    struct arrival arrival = {.trust = trust, .is_trusted = true};
-    return arrive(set, &arrival, envelope, NULL);
+    struct record_id id;
+    return arrive(set, &(struct arrival){.trust = trust, .is_trusted = true}, envelope, NULL, &id);
 }
 
 // --- as time goes by -------------------------------------------------------------

@@ -34,7 +34,7 @@ struct event_set_item {
 };
 
 struct event_set_signer {
-    struct node_id id;
+    struct node_id id; // first
     size_t count;
 };
 

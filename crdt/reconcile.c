@@ -2,8 +2,8 @@
 
 #include "crdt/fingerprint.h"
 #include "crdt/reconcile_wire.h"
+#include "proto/sorted.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -21,29 +21,31 @@ struct answer {
     const struct reconcile_view *view;
     uint64_t salt;
     struct reconcile_wire_writer writer;
-    struct reconcile_lacks *lacks;
+    struct record_queue *lacks;
     bool is_empty; // nothing written but the header
 };
 
-int reconcile_item_compare(const struct reconcile_item *a, const struct reconcile_item *b)
+int reconcile_item_compare(const void *left, const void *right)
 {
+    const struct reconcile_item *a = left, *b = right;
     if (a->stamp != b->stamp)
         return a->stamp < b->stamp ? -1 : 1;
     return memcmp(&a->id, &b->id, sizeof a->id);
 }
 
-void reconcile_lacks_deinit(struct reconcile_lacks *lacks)
-{
-    free(lacks->ids);
-    *lacks = (struct reconcile_lacks){0};
-}
-
-static void lacks_add(struct reconcile_lacks *lacks, const struct hash *id)
-{
-    *APPEND(lacks->ids, lacks->count, lacks->capacity) = *id;
-}
-
 // --- what we say about a range -----------------------------------------------
+
+// The first `size` bytes of a hash under the salt of this repair.
+static void salted(const struct answer *answer, const char *tag, const struct hash *of, uint8_t *out,
+                   size_t size)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, tag);
+    hasher_add_u64(&hasher, answer->salt);
+    hasher_add(&hasher, of->b, sizeof of->b);
+    struct hash hash = hasher_finish(&hasher);
+    memcpy(out, hash.b, size);
+}
 
 static void range_fingerprint(const struct answer *answer, const struct slice *slice,
                               uint8_t out[RECONCILE_WIRE_FINGERPRINT_SIZE])
@@ -52,23 +54,13 @@ static void range_fingerprint(const struct answer *answer, const struct slice *s
     for (size_t i = slice->first; i < slice->last; i++)
         fingerprint_add(&sum, &answer->view->items[i].id);
     struct hash whole = fingerprint_hash(&sum);
-    struct hasher hasher;
-    hasher_start(&hasher, "katydid-range-1");
-    hasher_add_u64(&hasher, answer->salt);
-    hasher_add(&hasher, whole.b, sizeof whole.b);
-    struct hash hash = hasher_finish(&hasher);
-    memcpy(out, hash.b, RECONCILE_WIRE_FINGERPRINT_SIZE);
+    salted(answer, "katydid-range-1", &whole, out, RECONCILE_WIRE_FINGERPRINT_SIZE);
 }
 
 static void short_name(const struct answer *answer, const struct hash *id,
                        uint8_t out[RECONCILE_WIRE_SHORT_SIZE])
 {
-    struct hasher hasher;
-    hasher_start(&hasher, "katydid-short-1");
-    hasher_add_u64(&hasher, answer->salt);
-    hasher_add(&hasher, id->b, sizeof id->b);
-    struct hash hash = hasher_finish(&hasher);
-    memcpy(out, hash.b, RECONCILE_WIRE_SHORT_SIZE);
+    salted(answer, "katydid-short-1", id, out, RECONCILE_WIRE_SHORT_SIZE);
 }
 
 static void say(struct answer *answer, const struct slice *slice, enum reconcile_wire_mode mode,
@@ -96,23 +88,22 @@ static void say_list(struct answer *answer, const struct slice *slice)
     say(answer, slice, RECONCILE_WIRE_LIST, bytes_of(names, count * RECONCILE_WIRE_SHORT_SIZE), count);
 }
 
-// Cuts the first `count` items off a slice; some must stay.
-static struct slice slice_cut(const struct reconcile_view *view, struct slice *slice, size_t count)
+// Cuts the first of so many parts off a slice, and says its fingerprint; some items must stay.
+static void say_part(struct answer *answer, struct slice *slice, size_t parts)
 {
+    const struct reconcile_item *items = answer->view->items;
     struct slice head = *slice;
-    size_t end = slice->first + count;
-    assert(count > 0 && end < slice->last);
+    size_t end = slice->first + (slice->last - slice->first) / parts;
+    assert(end > slice->first && end < slice->last);
     head.last = slice->first = end;
-    head.upper = slice->lower = reconcile_wire_between(&view->items[end - 1], &view->items[end]);
-    return head;
+    head.upper = slice->lower = reconcile_wire_between(&items[end - 1], &items[end]);
+    say_fingerprint(answer, &head);
 }
 
 static void say_split(struct answer *answer, struct slice slice)
 {
-    for (size_t parts = RECONCILE_FANOUT; parts > 1; parts--) {
-        struct slice head = slice_cut(answer->view, &slice, (slice.last - slice.first) / parts);
-        say_fingerprint(answer, &head);
-    }
+    for (size_t parts = RECONCILE_FANOUT; parts > 1; parts--)
+        say_part(answer, &slice, parts);
     say_fingerprint(answer, &slice);
 }
 
@@ -125,14 +116,10 @@ void reconcile_start(const struct reconcile_view *view, uint64_t salt, struct bu
     struct answer answer = {.view = view, .salt = salt};
     struct slice slice = {.upper = {.is_end = true}, .last = view->count};
     reconcile_wire_start(&answer.writer, out, salt);
-    for (size_t parts = RECONCILE_FANOUT; parts > 1 && view->count >= RECONCILE_LIST_COUNT; parts--) {
-        struct slice head = slice_cut(view, &slice, (slice.last - slice.first) / parts);
-        say_fingerprint(&answer, &head);
-    }
-    while (slice.last - slice.first >= RECONCILE_LIST_COUNT) {
-        struct slice head = slice_cut(view, &slice, (slice.last - slice.first) / 2);
-        say_fingerprint(&answer, &head);
-    }
+    for (size_t parts = RECONCILE_FANOUT; parts > 1 && view->count >= RECONCILE_LIST_COUNT; parts--)
+        say_part(&answer, &slice, parts);
+    while (slice.last - slice.first >= RECONCILE_LIST_COUNT)
+        say_part(&answer, &slice, 2);
     say_list(&answer, &slice);
 }
 
@@ -170,7 +157,7 @@ static void answer_list(struct answer *answer, const struct slice *slice, struct
         if (index < count)
             is_here[index] = true;
         else
-            lacks_add(answer->lacks, &answer->view->items[i].id);
+            record_queue_add(answer->lacks, &(struct record_id){answer->view->items[i].id});
     }
     size_t wanted = 0;
     for (size_t i = 0; i < count; i++) {
@@ -189,7 +176,7 @@ static void answer_want(struct answer *answer, const struct slice *slice, struct
     for (size_t i = slice->first; i < slice->last; i++) {
         short_name(answer, &answer->view->items[i].id, name);
         if (name_find(names, count, name) < count)
-            lacks_add(answer->lacks, &answer->view->items[i].id);
+            record_queue_add(answer->lacks, &(struct record_id){answer->view->items[i].id});
     }
 }
 
@@ -215,17 +202,12 @@ static void answer_range(struct answer *answer, const struct slice *slice,
 static size_t item_index(const struct reconcile_view *view, size_t from,
                          const struct reconcile_wire_bound *bound)
 {
-    size_t low = from, high = view->count;
-    if (bound->is_end)
+    size_t at;
+    if (bound->is_end || from == view->count)
         return view->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (reconcile_item_compare(&view->items[middle], &bound->item) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    (void)sorted_find(SORTED(view->items + from, view->count - from, reconcile_item_compare), &bound->item,
+                      &at);
+    return from + at;
 }
 
 static bool is_well_formed(struct bytes message)
@@ -264,7 +246,7 @@ static void answer_all(struct answer *answer, struct reconcile_wire_reader *read
 }
 
 int reconcile_answer(const struct reconcile_view *view, struct bytes message, struct buffer *out,
-                     struct reconcile_lacks *lacks)
+                     struct record_queue *lacks)
 {
     struct reconcile_wire_reader reader;
     struct answer answer = {.view = view, .lacks = lacks, .is_empty = true};

@@ -17,6 +17,7 @@
 #ifndef CRDT_RECONCILE_H
 #define CRDT_RECONCILE_H
 
+#include "crdt/record_queue.h"
 #include "proto/ids.h"
 #include "proto/limits.h"
 
@@ -30,12 +31,6 @@ struct reconcile_view { // ascending by (stamp, id), no doubles; must not change
     size_t count;
 };
 
-// What the other side lacks of ours: send it. Grows; an id comes at most once per answer.
-struct reconcile_lacks {
-    struct hash *ids; // owned: reconcile_lacks_deinit
-    size_t count, capacity;
-};
-
 enum {
     RECONCILE_DONE = 1,  // nothing to answer: this repair is over
     RECONCILE_MALFORMED, // cut off, out of order, or of a version this build does not read
@@ -43,18 +38,18 @@ enum {
     RECONCILE_LIST_COUNT = 32, // a range with fewer is listed
 };
 
-int reconcile_item_compare(const struct reconcile_item *a, const struct reconcile_item *b);
+// Of two items; fit for qsort and proto/sorted.h.
+int reconcile_item_compare(const void *left, const void *right);
 
 // Appends the first message; never more than LIMIT_STREAM_FRAME_SIZE_MAX bytes. `salt`: drawn anew.
 void reconcile_start(const struct reconcile_view *view, uint64_t salt, struct buffer *out);
 
 // Reads a message and appends the answer, at most LIMIT_STREAM_FRAME_SIZE_MAX bytes (a longer one says
-// of the rest that it differs and goes on next time), and what the other side lacks.
+// of the rest that it differs and goes on next time), and what the other side lacks of ours: send it.
+// An id comes at most once per answer.
 // 0: send the answer; RECONCILE_DONE or RECONCILE_MALFORMED: nothing to send. A malformed message changes
 // nothing.
 int reconcile_answer(const struct reconcile_view *view, struct bytes message, struct buffer *out,
-                     struct reconcile_lacks *lacks) WARN_UNUSED;
-
-void reconcile_lacks_deinit(struct reconcile_lacks *lacks);
+                     struct record_queue *lacks) WARN_UNUSED;
 
 #endif

@@ -124,10 +124,8 @@ static bool read_shifted(struct reconcile_wire_reader *reader, unsigned form, st
 
 static bool read_with_id(struct reconcile_wire_reader *reader, struct reconcile_item *item)
 {
-    uint64_t before = reader->last.item.stamp, delta;
-    if (!read_varint(&reader->reader, &delta) || delta > UINT64_MAX - before)
+    if (!read_shifted(reader, 0, item))
         return false;
-    item->stamp = before + delta;
     size_t size = reader_u8(&reader->reader);
     if (size > HASH_SIZE)
         return false;

@@ -40,19 +40,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct reconcile_view view = {items, 2 * (size_t)data[0]},
                           part = {items + view.count / 4, view.count / 2};
     struct buffer answer = {0}, next = {0};
-    struct reconcile_lacks lacks = {0}, theirs = {0};
+    struct record_queue lacks = {0}, theirs = {0};
     fill(view.count, data[1]);
     int outcome = reconcile_answer(&view, bytes_of(data + 2, size - 2), &answer, &lacks);
     assert(outcome == 0 || (outcome <= RECONCILE_MALFORMED && answer.size == 0));
     assert(answer.size <= LIMIT_STREAM_FRAME_SIZE_MAX);
     assert(lacks.count <= view.count);
     for (size_t i = 0; i < lacks.count; i++)
-        assert(has_item(&view, &lacks.ids[i]));
+        assert(has_item(&view, &lacks.ids[i].hash));
     if (outcome == 0)
         assert(reconcile_answer(&part, buffer_view(&answer), &next, &theirs) != RECONCILE_MALFORMED);
     buffer_deinit(&answer);
     buffer_deinit(&next);
-    reconcile_lacks_deinit(&lacks);
-    reconcile_lacks_deinit(&theirs);
+    record_queue_deinit(&lacks);
+    record_queue_deinit(&theirs);
     return 0;
 }

@@ -273,7 +273,7 @@ static void every_flipped_bit_of_keys_is_refused(void **state)
         assert_true(add(&keys) > DIRECTORY_OUTDATED);
         keys.bytes.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
     }
-    assert_int_equal(node(FIRST)->keys_serial, 1);
+    assert_int_equal(node(FIRST)->keys->body.keys.serial, 1);
     support_envelope_deinit(&keys);
 }
 
@@ -285,13 +285,13 @@ static void newer_keys_replace_older_ones(void **state)
     struct record_id id;
     struct support_envelope newer = support_sign_keys(&first, &first_node.id, 5);
     assert_int_equal(add(&newer), 0);
-    assert_int_equal(node(FIRST)->keys_serial, 5);
+    assert_int_equal(node(FIRST)->keys->body.keys.serial, 5);
     assert_int_equal(node(FIRST)->datagram_key.b[5], 5);
     assert_true(directory_take_dropped(&directory, &id));
     assert_true(hash_equal(&id.hash, &first_keys.id.hash));
     assert_false(directory_take_dropped(&directory, &id));
     assert_int_equal(add(&first_keys), DIRECTORY_OUTDATED);
-    assert_int_equal(node(FIRST)->keys_serial, 5);
+    assert_int_equal(node(FIRST)->keys->body.keys.serial, 5);
     assert_int_equal(directory.records.count, 2);
     support_envelope_deinit(&newer);
 }
@@ -506,6 +506,18 @@ static void any_order_ends_in_the_same_directory(void **state)
         support_envelope_deinit(&records[i]);
 }
 
+// As a caller has to: the refused ones again when others have gone in. Returns how many hold.
+static size_t restore_all(struct directory *into, const struct bytes *envelopes, size_t count)
+{
+    size_t restored = 0;
+    for (size_t before = SIZE_MAX; before != restored;) {
+        before = restored;
+        for (size_t i = 0; i < count; i++)
+            restored += directory_restore(into, &trust.log, envelopes[i]) == 0;
+    }
+    return restored;
+}
+
 static void a_directory_is_restored_from_its_records_in_any_order(void **state)
 {
     (void)state;
@@ -521,7 +533,7 @@ static void a_directory_is_restored_from_its_records_in_any_order(void **state)
     stored[stored_count++] = bytes_of_text("what a bad disk gives");
     struct directory other;
     directory_init(&other);
-    assert_int_equal(directory_restore_all(&other, &trust.log, stored, stored_count), count + 2);
+    assert_int_equal(restore_all(&other, stored, stored_count), count + 2);
     struct hash expected = directory_fingerprint(&directory), got = directory_fingerprint(&other);
     assert_true(hash_equal(&expected, &got));
     directory_deinit(&other);

@@ -59,23 +59,23 @@ static struct reconcile_view view_of(const struct set *set)
     return (struct reconcile_view){set->items, set->count};
 }
 
-static void learn(struct set *set, const struct set *from, const struct reconcile_lacks *sent)
+static void learn(struct set *set, const struct set *from, const struct record_queue *sent)
 {
     set->items = base_resize(set->items, set->count + sent->count + 1, sizeof *set->items);
     for (size_t i = 0; i < sent->count; i++) {
         size_t k = 0;
-        while (k < from->count && !hash_equal(&from->items[k].id, &sent->ids[i]))
+        while (k < from->count && !hash_equal(&from->items[k].id, &sent->ids[i].hash))
             k++;
         assert_true(k < from->count); // only what the sender has
         for (size_t other = 0; other < set->count; other++)
-            if (hash_equal(&set->items[other].id, &sent->ids[i]))
+            if (hash_equal(&set->items[other].id, &sent->ids[i].hash))
                 fail_msg("sent what the other side has");
         set->items[set->count++] = from->items[k];
     }
 }
 
 // Runs a whole repair between sets that stand still; what each side would send is in lacks[side].
-static struct outcome converse(const struct set sets[2], struct reconcile_lacks lacks[2])
+static struct outcome converse(const struct set sets[2], struct record_queue lacks[2])
 {
     struct outcome outcome = {0};
     struct buffer message = {0}, answer = {0};
@@ -113,15 +113,15 @@ static struct set copy_of(const struct set *set)
     return (struct set){base_copy(set->items, (set->count + 1) * sizeof *set->items), set->count};
 }
 
-static void free_all(struct set sets[2], struct reconcile_lacks lacks[2])
+static void free_all(struct set sets[2], struct record_queue lacks[2])
 {
     for (int side = 0; side < 2; side++) {
         free(sets[side].items);
-        reconcile_lacks_deinit(&lacks[side]);
+        record_queue_deinit(&lacks[side]);
     }
 }
 
-static void exchange(struct set sets[2], const struct reconcile_lacks lacks[2])
+static void exchange(struct set sets[2], const struct record_queue lacks[2])
 {
     struct set before[2] = {copy_of(&sets[0]), copy_of(&sets[1])};
     learn(&sets[0], &before[1], &lacks[1]);
@@ -142,7 +142,7 @@ static void random_sets_become_equal(void **state)
     for (int round = 0; round < 300; round++) {
         size_t count = (size_t)(support_random(&seed) % 600), lost = (size_t)(support_random(&seed) % 60);
         struct set sets[2] = {set_of_a_year(count), {0}};
-        struct reconcile_lacks lacks[2] = {{0}};
+        struct record_queue lacks[2] = {{0}};
         sets[1] = copy_of(&sets[0]);
         size_t missing = 0;
         for (size_t i = 0; i < lost && count; i++) {
@@ -163,7 +163,7 @@ static void records_of_one_stamp_are_told_apart_by_their_ids(void **state)
 {
     (void)state;
     struct set sets[2] = {set_of_a_year(500), {0}};
-    struct reconcile_lacks lacks[2] = {{0}};
+    struct record_queue lacks[2] = {{0}};
     for (size_t i = 0; i < sets[0].count; i++) {
         sets[0].items[i].stamp = i < 400 ? 0 : UINT64_MAX;
         if (i % 2) // long shared beginnings
@@ -182,7 +182,7 @@ static void an_empty_set_learns_everything_in_one_message(void **state)
 {
     (void)state;
     struct set sets[2] = {set_of_a_year(0), set_of_a_year(3000)};
-    struct reconcile_lacks lacks[2] = {{0}};
+    struct record_queue lacks[2] = {{0}};
     struct outcome outcome = converse(sets, lacks);
     assert_int_equal(outcome.message_count, 1);
     assert_int_equal(lacks[1].count, 3000);
@@ -194,7 +194,7 @@ static void a_full_set_finds_an_empty_one_in_two_messages(void **state)
 {
     (void)state;
     struct set sets[2] = {set_of_a_year(3000), set_of_a_year(0)};
-    struct reconcile_lacks lacks[2] = {{0}};
+    struct record_queue lacks[2] = {{0}};
     struct outcome outcome = converse(sets, lacks);
     assert_int_equal(outcome.message_count, 2);
     assert_int_equal(lacks[0].count, 3000);
@@ -207,12 +207,12 @@ static int hash_order(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct hash));
 }
 
-static size_t distinct_count(struct reconcile_lacks *lacks)
+static size_t distinct_count(struct record_queue *lacks)
 {
     size_t count = 0;
     qsort(lacks->ids, lacks->count, sizeof *lacks->ids, hash_order);
     for (size_t i = 0; i < lacks->count; i++)
-        count += i == 0 || !hash_equal(&lacks->ids[i - 1], &lacks->ids[i]);
+        count += i == 0 || !hash_equal(&lacks->ids[i - 1].hash, &lacks->ids[i].hash);
     return count;
 }
 
@@ -220,7 +220,7 @@ static void messages_stay_within_a_frame_and_still_find_everything(void **state)
 {
     (void)state;
     struct set sets[2] = {set_of_a_year(60000), {0}};
-    struct reconcile_lacks lacks[2] = {{0}};
+    struct record_queue lacks[2] = {{0}};
     sets[1].items = base_alloc(sets[0].count + 1, sizeof *sets[1].items);
     size_t kept = 0;
     for (size_t i = 0; i < sets[0].count; i++) { // every fourth is on one side only
@@ -244,7 +244,7 @@ static void a_record_that_comes_in_the_middle_of_a_repair_does_no_harm(void **st
 {
     (void)state;
     struct set sets[2] = {set_of_a_year(2000), {0}};
-    struct reconcile_lacks lacks[2] = {{0}};
+    struct record_queue lacks[2] = {{0}};
     struct buffer message = {0}, answer = {0};
     sets[1] = copy_of(&sets[0]);
     for (size_t i = 0; i < 50; i++)
@@ -271,7 +271,7 @@ static void a_record_that_comes_in_the_middle_of_a_repair_does_no_harm(void **st
 static struct outcome cost_of(size_t count, size_t lost, bool is_newest, int loser)
 {
     struct set sets[2] = {set_of_a_year(count), {0}};
-    struct reconcile_lacks lacks[2] = {{0}};
+    struct record_queue lacks[2] = {{0}};
     sets[1] = copy_of(&sets[0]);
     for (size_t i = 0; i < lost; i++) {
         struct set *set = &sets[loser < 0 ? (int)(i % 2) : loser];
@@ -318,7 +318,7 @@ static void a_few_differences_are_cheap(void **state)
 static int answer_to(const struct set *set, struct bytes message)
 {
     struct reconcile_view view = view_of(set);
-    struct reconcile_lacks lacks = {0};
+    struct record_queue lacks = {0};
     struct buffer out = {0};
     int result = reconcile_answer(&view, message, &out, &lacks);
     assert_true(out.size <= LIMIT_STREAM_FRAME_SIZE_MAX);
@@ -326,7 +326,7 @@ static int answer_to(const struct set *set, struct bytes message)
     if (result == RECONCILE_MALFORMED)
         assert_true(out.size == 0 && lacks.count == 0);
     buffer_deinit(&out);
-    reconcile_lacks_deinit(&lacks);
+    record_queue_deinit(&lacks);
     return result;
 }
 

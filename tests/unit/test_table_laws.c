@@ -221,10 +221,10 @@ static bool tables_are_equal(struct replica *a, struct replica *b)
     return hash_equal(&left, &right);
 }
 
-static void send_all(struct replica *from, struct replica *to, const struct reconcile_lacks *lacks)
+static void send_all(struct replica *from, struct replica *to, const struct record_queue *lacks)
 {
     for (size_t i = 0; i < lacks->count; i++) {
-        struct record_id id = {lacks->ids[i]};
+        struct record_id id = {lacks->ids[i].hash};
         const struct table_record *record = table_find_record(&from->table, &id);
         assert_non_null(record);
         int outcome = table_restore(&to->table, to->log, table_record_bytes(record));
@@ -238,7 +238,7 @@ static void repair(struct replica *a, struct replica *b)
     if (tables_are_equal(a, b))
         return;
     struct replica *sides[2] = {a, b};
-    struct reconcile_lacks lacks[2] = {{0}};
+    struct record_queue lacks[2] = {{0}};
     struct buffer message = {0}, answer = {0};
     struct reconcile_view view = table_live(&a->table);
     reconcile_start(&view, 42, &message);
@@ -255,8 +255,8 @@ static void repair(struct replica *a, struct replica *b)
     send_all(b, a, &lacks[1]);
     buffer_deinit(&message);
     buffer_deinit(&answer);
-    reconcile_lacks_deinit(&lacks[0]);
-    reconcile_lacks_deinit(&lacks[1]);
+    record_queue_deinit(&lacks[0]);
+    record_queue_deinit(&lacks[1]);
 }
 
 static void repair_all(struct replica replicas[REPLICA_COUNT])

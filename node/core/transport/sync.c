@@ -311,7 +311,7 @@ bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes bo
 {
     struct reader reader;
     struct buffer answer = {0};
-    struct reconcile_lacks lacks = {0};
+    struct record_queue lacks = {0};
     reader_init(&reader, body);
     uint8_t topic = reader_u8(&reader);
     if (topic == SYNC_MEMBERS || topic == SYNC_MEMBERS_TOO)
@@ -328,13 +328,13 @@ bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes bo
     struct batch *batch = base_alloc(1, sizeof *batch);
     *batch = (struct batch){.net = net, .to = from};
     for (size_t i = 0; outcome != RECONCILE_MALFORMED && i < lacks.count; i++) {
-        struct bytes record = find_record(net, &lacks.ids[i]);
+        struct bytes record = find_record(net, &lacks.ids[i].hash);
         if (record.size)
             batch_add(batch, record);
     }
     batch_flush(batch);
     free(batch);
-    reconcile_lacks_deinit(&lacks);
+    record_queue_deinit(&lacks);
     buffer_deinit(&answer);
     return outcome != RECONCILE_MALFORMED;
 }
