@@ -27,7 +27,7 @@ static void show(const struct sim_node *node, const struct effect_write *write)
         return;
     buffer_add(&copy, write->envelope.data, write->envelope.size);
     struct packet *packet = packet_new(&copy, &write->record);
-    for (size_t i = 0; packet && i < packet->count; i++) {
+    for (size_t i = 0; packet && i < packet->items.count; i++) {
         struct event_row row;
         packet_row(packet, i, &row);
         sim_show_item(node, &row);

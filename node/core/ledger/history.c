@@ -3,8 +3,10 @@
 #include "node/core/event.h"
 #include "node/core/ledger/known.h"
 #include "node/core/ledger/occurrence.h"
+#include "node/core/ledger/row.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
+#include "proto/sorted.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -26,7 +28,7 @@ static struct history_due *due_of(struct history *gather, const struct ledger_oc
                                   int64_t due_ms, uint64_t count)
 {
     struct known_key key = known_key_of(occurrence, due_ms);
-    assert(count > 0); // 0 marks what is to be removed (history_part.c)
+    assert(count > 0); // 0 marks what is to be removed (history_stretch.c)
     for (size_t i = gather->count; i-- > 0;) {
         struct history_due *due = &gather->items[i];
         if (due->count == count && due->life == occurrence->life && known_key_compare(&due->key, &key) == 0 &&
@@ -39,22 +41,17 @@ static struct history_due *due_of(struct history *gather, const struct ledger_oc
     return due;
 }
 
-static bool comes_later(const struct history_run *other, const struct run_id *run, uint32_t attempt)
-{
-    return other->attempt != attempt ? other->attempt > attempt : memcmp(&other->run, run, sizeof *run) > 0;
-}
-
-static struct history_run *run_of(struct history_due *due, const struct run_id *run, uint32_t attempt)
+static struct history_run *run_of(struct history_due *due, const struct row_run *run)
 {
     for (size_t i = 0; i < due->run_count; i++)
-        if (run_id_equal(&due->runs[i].run, run))
+        if (run_id_equal(&due->runs[i].run, &run->id))
             return &due->runs[i];
-    GROW(due->runs, due->run_count + 1, due->run_capacity);
-    size_t at = due->run_count++;
-    for (; at > 0 && comes_later(&due->runs[at - 1], run, attempt); at--)
-        due->runs[at] = due->runs[at - 1];
-    due->runs[at] = (struct history_run){.run = *run, .attempt = attempt, .exit_code = -1};
-    return &due->runs[at];
+    size_t at = due->run_count;
+    while (at > 0 && row_run_is_before(run, due->runs[at - 1].attempt, &due->runs[at - 1].run))
+        at--;
+    struct history_run *added = SORTED_INSERT(due->runs, due->run_count, due->run_capacity, at);
+    *added = (struct history_run){.run = run->id, .attempt = run->attempt, .exit_code = -1};
+    return added;
 }
 
 // The bit of a source; 0 when there are too many to count.
@@ -70,44 +67,32 @@ static uint64_t bit_of(struct history *gather, const struct node_id *source)
     return UINT64_C(1) << at;
 }
 
-static void claim_row(struct history *gather, const struct event_row *row, uint64_t holder)
+static void note_claim(struct history_run *run, const struct event_row *row, uint64_t holder)
 {
-    const struct ledger_claim *claim = &row->is.claim;
-    for (uint32_t i = 0; i < claim->count; i++) {
-        int64_t due_ms = ledger_claim_due_ms(claim, i);
-        struct run_id id = occurrence_claimed_run(claim, i);
-        struct history_run *run = run_of(due_of(gather, &claim->occurrence, due_ms, 1), &id, claim->attempt);
-        run->owner = row->signer;
-        run->executor = claim->executor;
-        run->claimed_ms = claim->at_ms;
-        run->claim_holders |= holder;
-    }
+    run->owner = row->signer;
+    run->executor = row->is.claim.executor;
+    run->claimed_ms = row->is.claim.at_ms;
+    run->claim_holders |= holder;
 }
 
-static void result_row(struct history *gather, const struct event_row *row, uint64_t holder)
+static void note_result(struct history_run *run, const struct event_row *row, uint32_t index, uint64_t holder)
 {
     const struct ledger_result *result = &row->is.result;
-    for (uint32_t i = 0; i < result->count; i++) {
-        int64_t due_ms = ledger_result_due_ms(result, i);
-        struct run_id id = occurrence_ended_run(result, &row->signer, i);
-        struct history_run *run =
-            run_of(due_of(gather, &result->occurrence, due_ms, 1), &id, result->attempt);
-        if (result->status < run->status)
-            continue;
-        run->result_holders = result->status > run->status ? holder : run->result_holders | holder;
-        run->executor = row->signer;
-        run->started_ms = ledger_result_started_ms(result, i);
-        run->ended_ms = ledger_result_ended_ms(result, i);
-        run->status = result->status;
-        run->exit_code = result->exit_code;
-        run->signal = result->signal;
-        run->output_bytes = result->output_bytes;
-        free(run->reason);
-        run->reason = base_copy_text(result->reason);
-    }
+    if (result->status < run->status)
+        return;
+    run->result_holders = result->status > run->status ? holder : run->result_holders | holder;
+    run->executor = row->signer;
+    run->started_ms = ledger_result_started_ms(result, index);
+    run->ended_ms = ledger_result_ended_ms(result, index);
+    run->status = result->status;
+    run->exit_code = result->exit_code;
+    run->signal = result->signal;
+    run->output_bytes = result->output_bytes;
+    free(run->reason);
+    run->reason = base_copy_text(result->reason);
 }
 
-static void verdict_row(struct history *gather, const struct event_row *row, uint64_t holder)
+static void note_verdict(struct history *gather, const struct event_row *row, uint64_t holder)
 {
     const struct ledger_verdict *verdict = &row->is.verdict;
     struct history_due *due =
@@ -126,12 +111,16 @@ static void verdict_row(struct history *gather, const struct event_row *row, uin
 void history_row(struct history *gather, const struct event_row *row, const struct node_id *source)
 {
     uint64_t holder = bit_of(gather, source);
-    if (row->kind == EVENT_ROW_CLAIM)
-        claim_row(gather, row, holder);
-    else if (row->kind == EVENT_ROW_RESULT)
-        result_row(gather, row, holder);
-    else if (row->kind == EVENT_ROW_VERDICT)
-        verdict_row(gather, row, holder);
+    struct row_run named;
+    for (uint32_t i = 0; row_run(row, i, &named); i++) {
+        struct history_run *run = run_of(due_of(gather, row_occurrence(row), named.due_ms, 1), &named);
+        if (row->kind == EVENT_ROW_CLAIM)
+            note_claim(run, row, holder);
+        else
+            note_result(run, row, i, holder);
+    }
+    if (row->kind == EVENT_ROW_VERDICT)
+        note_verdict(gather, row, holder);
 }
 
 int64_t history_time_ms(const struct history_due *due)

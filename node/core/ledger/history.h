@@ -55,18 +55,22 @@ struct history {
 void history_deinit(struct history *gather);
 // Adds a claim, result or verdict; other rows are ignored. `source` has the row on its disk.
 void history_row(struct history *gather, const struct event_row *row, const struct node_id *source);
+void history_sort(struct history *gather); // newest due time first
+
+// --- stretches: due times under one verdict (history_stretch.c) ---
 
 // What the due times of a stretch are; NULL: evenly spaced.
 typedef const struct due *history_find_trigger(const void *context, const struct history_due *stretch);
 
 // Several nodes may have judged the same stretch of due times, or part of it ran elsewhere: afterwards
 // each due time is told once. Single ones take the verdict of the stretch they lay in; the stretch is
-// parted around them (history_part.c).
+// parted around them.
 void history_part(struct history *gather, history_find_trigger *find_trigger, const void *context);
-// Makes one stretch of neighbours that did not run for the same reason (history_join.c). They are told
-// without the claims they had.
+// Makes one stretch of neighbours that did not run for the same reason. They are told without the claims
+// they had.
 void history_join(struct history *gather, history_find_trigger *find_trigger, const void *context);
-void history_sort(struct history *gather); // newest due time first
+
+// --- one due time ---
 
 int64_t history_time_ms(const struct history_due *due); // its due time, or when its order came
 // The attempt that decides; NULL when there is none (a verdict only).

@@ -1,6 +1,7 @@
 #include "node/core/ledger/known.h"
 
 #include "node/core/ledger/occurrence.h"
+#include "node/core/ledger/row.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
 #include "proto/sorted.h"
@@ -22,18 +23,36 @@ void known_deinit(struct known *known)
 
 #define ORDER(a, b) (((a) > (b)) - ((a) < (b)))
 
+int known_key_compare_series(const struct known_key *a, const struct known_key *b)
+{
+    int order = ORDER(a->schedule_version, b->schedule_version);
+    if (!order)
+        order = ORDER(a->trigger, b->trigger);
+    return order ? order : memcmp(&a->target, &b->target, sizeof a->target);
+}
+
 int known_key_compare(const struct known_key *a, const struct known_key *b)
 {
     int order = ORDER(a->due_ms, b->due_ms);
     if (!order)
-        order = ORDER(a->schedule_version, b->schedule_version);
+        order = known_key_compare_series(a, b);
+    return order ? order : memcmp(&a->cause, &b->cause, sizeof a->cause);
+}
+
+int known_series_compare(const struct ledger_occurrence *a, const struct ledger_occurrence *b)
+{
+    const struct known_key left = known_key_of(a, 0), right = known_key_of(b, 0);
+    int order = strcmp(a->job, b->job);
     if (!order)
-        order = ORDER(a->trigger, b->trigger);
-    if (!order)
-        order = memcmp(&a->target, &b->target, sizeof a->target);
-    if (!order)
-        order = memcmp(&a->cause, &b->cause, sizeof a->cause);
-    return order;
+        order = ORDER(a->life, b->life);
+    return order ? order : known_key_compare_series(&left, &right);
+}
+
+bool known_series_overlap(const struct ledger_occurrence *a, int64_t a_last_ms,
+                          const struct ledger_occurrence *b, int64_t b_last_ms)
+{
+    return a->due_ms <= b_last_ms && b->due_ms <= a_last_ms && hash_equal(&a->cause, &b->cause) &&
+           known_series_compare(a, b) == 0;
 }
 
 static int compare(const void *element, const void *key)
@@ -41,30 +60,25 @@ static int compare(const void *element, const void *key)
     return known_key_compare(&((const struct known_due *)element)->key, key);
 }
 
-// Where the key is, or where it belongs.
-static size_t position(const struct known *known, const struct known_key *key, bool *ret_found)
+static bool find(const struct known *known, const struct known_key *key, size_t *ret_at)
 {
-    size_t at;
-    *ret_found = sorted_find(SORTED(known->items, known->count, compare), key, &at);
-    return at;
+    return sorted_find(SORTED(known->items, known->count, compare), key, ret_at);
 }
 
 struct known_due *known_find(const struct known *known, const struct known_key *key)
 {
-    bool found;
-    size_t at = position(known, key, &found);
-    return found ? &known->items[at] : NULL;
+    size_t at;
+    return find(known, key, &at) ? &known->items[at] : NULL;
 }
 
-static struct known_due *find_or_add(struct known *known, const struct known_key *key)
+static struct known_due *find_or_add(struct known *known, const struct ledger_occurrence *occurrence,
+                                     int64_t due_ms)
 {
-    bool found;
-    size_t at = position(known, key, &found);
-    if (found)
-        return &known->items[at];
-    struct known_due *added = SORTED_INSERT(known->items, known->count, known->capacity, at);
-    added->key = *key;
-    return added;
+    const struct known_key key = known_key_of(occurrence, due_ms);
+    size_t at;
+    if (!find(known, &key, &at))
+        SORTED_INSERT(known->items, known->count, known->capacity, at)->key = key;
+    return &known->items[at];
 }
 
 struct known_key known_key_of(const struct ledger_occurrence *occurrence, int64_t due_ms)
@@ -96,26 +110,25 @@ static struct known_attempt *attempt_find(struct known_due *due, const struct ru
     return NULL;
 }
 
-static struct known_attempt *attempt_add(struct known_due *due, const struct known_attempt *attempt)
+static struct known_attempt *attempt_add(const struct known *known, struct known_due *due,
+                                         const struct row_run *run)
 {
-    GROW(due->attempts, due->attempt_count + 1, due->attempt_capacity);
     size_t at = due->attempt_count;
-    while (at > 0 && (due->attempts[at - 1].number > attempt->number ||
-                      (due->attempts[at - 1].number == attempt->number &&
-                       memcmp(&due->attempts[at - 1].run, &attempt->run, sizeof attempt->run) > 0))) {
-        due->attempts[at] = due->attempts[at - 1];
+    while (at > 0 && row_run_is_before(run, due->attempts[at - 1].number, &due->attempts[at - 1].run))
         at--;
-    }
-    due->attempts[at] = *attempt;
-    due->attempt_count++;
-    return &due->attempts[at];
+    struct known_attempt *added = SORTED_INSERT(due->attempts, due->attempt_count, due->attempt_capacity, at);
+    *added = (struct known_attempt){.number = run->attempt,
+                                    .run = run->id,
+                                    .executor = run->executor,
+                                    .generation = run->generation,
+                                    .take = known->take};
+    return added;
 }
 
 static void raise_status(struct known_due *due, enum ledger_status status, int64_t at_ms)
 {
     assert(status != LEDGER_OPEN);
-    if (status > due->status)
-        due->status = status;
+    due->status = MAX_OF(due->status, status);
     // Told by a clock that had fallen back for years it would be forgotten at once.
     due->settled_ms = MAX_OF(due->settled_ms, MAX_OF(at_ms, due->key.due_ms));
 }
@@ -123,48 +136,33 @@ static void raise_status(struct known_due *due, enum ledger_status status, int64
 void known_claim(struct known *known, const struct ledger_claim *claim, const struct node_id *signer)
 {
     assert(claim->count <= 1 || claim->step_ms > 0); // or one due time would have many runs
-    for (uint32_t i = 0; i < claim->count; i++) {
-        struct known_key key = known_key_of(&claim->occurrence, ledger_claim_due_ms(claim, i));
-        struct known_attempt attempt = {.number = claim->attempt,
-                                        .executor = claim->executor,
-                                        .run = occurrence_claimed_run(claim, i),
-                                        .generation = claim->executor_generation,
-                                        .epoch = claim->epoch,
-                                        .owner = *signer,
-                                        .claimed_ms = claim->at_ms,
-                                        .take = known->take};
-        struct known_due *due = find_or_add(known, &key);
-        struct known_attempt *there = attempt_find(due, &attempt.run);
-        if (!there)
-            attempt_add(due, &attempt);
-        else if (ledger_epoch_compare(&attempt.epoch, &there->epoch) > 0) {
-            // Claimed anew, or its result came first.
-            there->epoch = attempt.epoch;
-            there->owner = attempt.owner;
-            there->claimed_ms = attempt.claimed_ms;
-        }
+    const struct event_row row = {.kind = EVENT_ROW_CLAIM, .is.claim = *claim};
+    struct row_run run;
+    for (uint32_t i = 0; row_run(&row, i, &run); i++) {
+        struct known_due *due = find_or_add(known, &claim->occurrence, run.due_ms);
+        struct known_attempt *attempt = attempt_find(due, &run.id);
+        if (!attempt)
+            attempt = attempt_add(known, due, &run);
+        else if (ledger_epoch_compare(&claim->epoch, &attempt->epoch) <= 0)
+            continue; // else it is claimed anew, or its result came first
+        attempt->epoch = claim->epoch;
+        attempt->owner = *signer;
+        attempt->claimed_ms = claim->at_ms;
     }
 }
 
 void known_result(struct known *known, const struct ledger_result *result, const struct node_id *signer)
 {
-    uint32_t count = result->count ? result->count : 1;
-    for (uint32_t i = 0; i < count; i++) {
-        struct known_key key = known_key_of(&result->occurrence, ledger_result_due_ms(result, i));
-        struct known_attempt attempt = {.number = result->attempt,
-                                        .executor = *signer,
-                                        .run = occurrence_ended_run(result, signer, i),
-                                        .generation = result->generation,
-                                        .status = result->status,
-                                        .take = known->take};
-        struct known_due *due = find_or_add(known, &key);
-        struct known_attempt *there = attempt_find(due, &attempt.run);
-        if (!there)
-            there = attempt_add(due, &attempt);
-        if (result->status > there->status)
-            there->status = result->status;
-        there->has_started |= result->started_ms != 0;
-        there->ended_ms = MAX_OF(there->ended_ms, ledger_result_ended_ms(result, i));
+    const struct event_row row = {.kind = EVENT_ROW_RESULT, .signer = *signer, .is.result = *result};
+    struct row_run run;
+    for (uint32_t i = 0; row_run(&row, i, &run); i++) {
+        struct known_due *due = find_or_add(known, &result->occurrence, run.due_ms);
+        struct known_attempt *attempt = attempt_find(due, &run.id);
+        if (!attempt)
+            attempt = attempt_add(known, due, &run);
+        attempt->status = MAX_OF(attempt->status, result->status);
+        attempt->has_started |= result->started_ms != 0;
+        attempt->ended_ms = MAX_OF(attempt->ended_ms, ledger_result_ended_ms(result, i));
         raise_status(due, result->status, ledger_result_ended_ms(result, i));
     }
 }
@@ -175,13 +173,12 @@ void known_verdict(struct known *known, const struct ledger_verdict *verdict)
     const struct known_key one = known_key_of(first, first->due_ms);
     assert(verdict->last_due_ms >= first->due_ms);
     if (!hash_is_zero(&first->cause))
-        (void)find_or_add(known, &one);
+        (void)find_or_add(known, first, first->due_ms);
     for (size_t i = 0; i < known->count; i++) {
         struct known_due *due = &known->items[i];
         const struct known_key *key = &due->key;
-        if (key->schedule_version == first->schedule_version && key->trigger == first->trigger &&
-            node_id_equal(&key->target, &first->target) && hash_equal(&key->cause, &first->cause) &&
-            key->due_ms >= first->due_ms && key->due_ms <= verdict->last_due_ms) {
+        if (key->due_ms >= first->due_ms && key->due_ms <= verdict->last_due_ms &&
+            hash_equal(&key->cause, &first->cause) && known_key_compare_series(key, &one) == 0) {
             due->verdict = MAX_OF(due->verdict, verdict->status);
             raise_status(due, verdict->status, verdict->at_ms);
         }
@@ -202,9 +199,8 @@ void known_correct(struct known *known, int64_t now_ms)
 
 void known_remove(struct known *known, const struct known_key *key)
 {
-    bool found;
-    size_t at = position(known, key, &found);
-    if (!found)
+    size_t at;
+    if (!find(known, key, &at))
         return;
     free(known->items[at].attempts);
     memmove(&known->items[at], &known->items[at + 1], (--known->count - at) * sizeof *known->items);
@@ -246,16 +242,21 @@ bool known_is_news(const struct known *known, const struct known_due *due, const
     return false;
 }
 
-const struct known_attempt *known_open_attempt(const struct known_due *due)
+const struct known_attempt *known_open_above(const struct known_due *due, uint32_t number)
 {
     const struct known_attempt *open = NULL;
     for (size_t i = 0; i < due->attempt_count; i++) {
         const struct known_attempt *attempt = &due->attempts[i];
-        if (attempt->status == LEDGER_OPEN &&
+        if (attempt->status == LEDGER_OPEN && attempt->number > number &&
             (!open || ledger_epoch_compare(&attempt->epoch, &open->epoch) >= 0))
             open = attempt;
     }
     return open;
+}
+
+const struct known_attempt *known_open_attempt(const struct known_due *due)
+{
+    return known_open_above(due, 0);
 }
 
 uint32_t known_last_attempt(const struct known_due *due)

@@ -56,6 +56,12 @@ struct known {
 struct known_key known_key_of(const struct ledger_occurrence *occurrence, int64_t due_ms);
 struct ledger_occurrence known_occurrence(const char *job, uint64_t life, const struct known_key *key);
 int known_key_compare(const struct known_key *a, const struct known_key *b); // by due time first
+// A series is the due times of one trigger of one schedule, for one target: 0 when both are of the same.
+int known_key_compare_series(const struct known_key *a, const struct known_key *b);
+int known_series_compare(const struct ledger_occurrence *a, const struct ledger_occurrence *b); // of any jobs
+// Have two stretches, each from its occurrence to its last due time, a due time and its cause in common?
+bool known_series_overlap(const struct ledger_occurrence *a, int64_t a_last_ms,
+                          const struct ledger_occurrence *b, int64_t b_last_ms);
 // Was it made anew by an order to run past due times (trigger/backfill.h)?
 bool known_is_backfill(const struct known_key *key);
 // Is this an occurrence without a due time that no order made?
@@ -83,6 +89,8 @@ void known_forget(struct known *known, int64_t before_ms, size_t keep);
 // The attempt without a result that was claimed under the highest epoch: those before it were given up.
 // NULL when there is none.
 const struct known_attempt *known_open_attempt(const struct known_due *due);
+// The same among those above this number.
+const struct known_attempt *known_open_above(const struct known_due *due, uint32_t number);
 // The attempt of the highest number that ended; NULL: none did.
 const struct known_attempt *known_last_ended(const struct known_due *due);
 uint32_t known_last_attempt(const struct known_due *due); // its number; 0: none yet

@@ -34,30 +34,6 @@ struct run_id run_id_of(const struct occurrence_id *occurrence, const struct nod
     return run;
 }
 
-static struct occurrence_id id_at(const struct ledger_occurrence *first, int64_t due_ms)
-{
-    struct ledger_occurrence occurrence = *first;
-    occurrence.due_ms = due_ms;
-    return occurrence_id_of(&occurrence);
-}
-
-struct run_id occurrence_claimed_run(const struct ledger_claim *claim, uint32_t index)
-{
-    if (index == 0)
-        return claim->run;
-    struct occurrence_id id = id_at(&claim->occurrence, ledger_claim_due_ms(claim, index));
-    return run_id_of(&id, &claim->executor, claim->executor_generation, claim->attempt);
-}
-
-struct run_id occurrence_ended_run(const struct ledger_result *result, const struct node_id *executor,
-                                   uint32_t index)
-{
-    if (index == 0)
-        return result->run;
-    struct occurrence_id id = id_at(&result->occurrence, ledger_result_due_ms(result, index));
-    return run_id_of(&id, executor, result->generation, result->attempt);
-}
-
 struct hash job_hash_of(const char *job, uint64_t life)
 {
     struct hasher hasher;

@@ -8,9 +8,7 @@
 
 #include "proto/ids.h"
 
-struct ledger_claim;
 struct ledger_occurrence;
-struct ledger_result;
 
 enum {
     OCCURRENCE_ORDER = 0xffff, // the trigger index of a run that an order asked for
@@ -20,11 +18,6 @@ struct occurrence_id occurrence_id_of(const struct ledger_occurrence *occurrence
 // `node` runs it, in this generation; attempts count from 1.
 struct run_id run_id_of(const struct occurrence_id *occurrence, const struct node_id *node,
                         uint64_t generation, uint32_t attempt);
-// Of the due times that a claim or result covers, the run of the index-th: only that of the first stands
-// there.
-struct run_id occurrence_claimed_run(const struct ledger_claim *claim, uint32_t index);
-struct run_id occurrence_ended_run(const struct ledger_result *result, const struct node_id *executor,
-                                   uint32_t index);
 // What rendezvous hashing ranks: the job's name and life.
 struct hash job_hash_of(const char *job, uint64_t life);
 

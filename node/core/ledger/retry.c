@@ -81,25 +81,12 @@ int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, en
     return (int64_t)MIN_OF(delay, (double)DAY_MS);
 }
 
-// The attempt above this number that was claimed under the highest epoch and has not ended.
-static const struct known_attempt *find_open(const struct known_due *due, uint32_t above)
-{
-    const struct known_attempt *open = NULL;
-    for (size_t i = 0; i < due->attempt_count; i++) {
-        const struct known_attempt *attempt = &due->attempts[i];
-        if (attempt->status == LEDGER_OPEN && attempt->number > above &&
-            (!open || ledger_epoch_compare(&attempt->epoch, &open->epoch) >= 0))
-            open = attempt;
-    }
-    return open;
-}
-
 // What an attempt follows may have ended so long ago that memory has forgotten it: then it was claimed when
 // that ended. A loss leaves the lost attempt open, so that one would be known.
 static bool find_unexplained(const struct definition *definition, const struct known_due *due,
                              struct retry *ret)
 {
-    const struct known_attempt *open = find_open(due, 1);
+    const struct known_attempt *open = known_open_above(due, 1);
     int64_t claimed_ms = INT64_MAX;
     if (!open)
         return false;
@@ -126,7 +113,7 @@ bool retry_find(const struct definition *definition, const struct known_due *due
         return find_unexplained(definition, due, ret);
     if (!retry_is_wanted(definition, ended->number, ended->status))
         return false;
-    const struct known_attempt *open = find_open(due, ended->number);
+    const struct known_attempt *open = known_open_above(due, ended->number);
     *ret = (struct retry){.attempt = open ? open->number : ended->number + 1,
                           .open = open,
                           .since_ms = ended->ended_ms,

@@ -86,9 +86,3 @@ void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cur
     assert(cursor->life % 2 == 1); // others refuse what is said of a deleted job
     *APPEND(ledger->writer.cursors, ledger->writer.cursor_count, ledger->writer.cursor_capacity) = *cursor;
 }
-
-// Every item begins with the name of its job.
-_Static_assert(offsetof(struct ledger_claim, occurrence.job) == 0, "the job comes first");
-_Static_assert(offsetof(struct ledger_result, occurrence.job) == 0, "the job comes first");
-_Static_assert(offsetof(struct ledger_verdict, occurrence.job) == 0, "the job comes first");
-_Static_assert(offsetof(struct ledger_cursor, job) == 0, "the job comes first");

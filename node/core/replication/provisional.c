@@ -2,6 +2,8 @@
 
 #include "node/core/effect.h"
 #include "node/core/event.h"
+#include "node/core/ledger/known.h"
+#include "node/core/ledger/row.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/replication.h"
@@ -80,13 +82,12 @@ void provisional_add(struct ledger *ledger, const struct event_row *row)
     if (provisional->count == PROVISIONAL_COUNT_MAX)
         write_item(ledger, 0);
     struct provisional_item *item = APPEND(provisional->items, provisional->count, provisional->capacity);
-    *item = (struct provisional_item){
-        .kind = row->kind,
-        .id = row->record,
-        .signer = row->signer,
-        .status = row->kind == EVENT_ROW_RESULT ? row->is.result.status : row->is.verdict.status,
-        .occurrence = row->kind == EVENT_ROW_RESULT ? row->is.result.occurrence : row->is.verdict.occurrence,
-        .until_ms = ledger->self->now_ms + PROVISIONAL_MS};
+    *item = (struct provisional_item){.kind = row->kind,
+                                      .id = row->record,
+                                      .signer = row->signer,
+                                      .status = row_status(row),
+                                      .occurrence = *row_occurrence(row),
+                                      .until_ms = ledger->self->now_ms + PROVISIONAL_MS};
     buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
 }
 
@@ -94,23 +95,11 @@ void provisional_add(struct ledger *ledger, const struct event_row *row)
 // is then all that is left of the end.
 static bool covers(const struct event_row *row, const struct provisional_item *item)
 {
-    const struct ledger_occurrence *first, *one = &item->occurrence;
-    int64_t last_ms;
-    if (row->kind != item->kind || !node_id_equal(&row->signer, &item->signer))
+    if (row->kind != item->kind || !node_id_equal(&row->signer, &item->signer) ||
+        (row->kind == EVENT_ROW_RESULT && row_status(row) < item->status))
         return false;
-    if (row->kind == EVENT_ROW_RESULT) {
-        if (row->is.result.status < item->status)
-            return false;
-        first = &row->is.result.occurrence;
-        last_ms = ledger_result_due_ms(&row->is.result, row->is.result.count - 1);
-    } else {
-        first = &row->is.verdict.occurrence;
-        last_ms = row->is.verdict.last_due_ms;
-    }
-    return first->due_ms <= one->due_ms && one->due_ms <= last_ms && first->life == one->life &&
-           first->schedule_version == one->schedule_version && first->trigger == one->trigger &&
-           node_id_equal(&first->target, &one->target) && hash_equal(&first->cause, &one->cause) &&
-           strcmp(first->job, one->job) == 0;
+    return known_series_overlap(row_occurrence(row), row_last_due_ms(row), &item->occurrence,
+                                item->occurrence.due_ms);
 }
 
 void provisional_forget(struct ledger *ledger, const struct event_row *row)

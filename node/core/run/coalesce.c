@@ -38,12 +38,6 @@ uint64_t coalesce_step_ms(const struct job *job, const struct known_key *key)
     return is_of_schedule ? job->slots[key->trigger].block_step_ms : 0;
 }
 
-static bool same_trigger(const struct ledger_occurrence *a, const struct ledger_occurrence *b)
-{
-    return a->life == b->life && a->schedule_version == b->schedule_version && a->trigger == b->trigger &&
-           node_id_equal(&a->target, &b->target) && strcmp(a->job, b->job) == 0;
-}
-
 static void begin(struct runs *runs)
 {
     if (!runs->held.end_count && !runs->held.verdict_count)
@@ -69,14 +63,7 @@ static int by_due_time(const void *a, const void *b)
 {
     const struct ledger_result *left = &((const struct coalesce_end *)a)->result;
     const struct ledger_result *right = &((const struct coalesce_end *)b)->result;
-    struct known_key left_key = known_key_of(&left->occurrence, 0);
-    struct known_key right_key = known_key_of(&right->occurrence, 0);
-    int order = strcmp(left->occurrence.job, right->occurrence.job);
-    if (!order)
-        order = (left->occurrence.life > right->occurrence.life) -
-                (left->occurrence.life < right->occurrence.life);
-    if (!order)
-        order = known_key_compare(&left_key, &right_key);
+    int order = known_series_compare(&left->occurrence, &right->occurrence);
     if (!order)
         order = (left->generation > right->generation) - (left->generation < right->generation);
     if (!order)
@@ -88,7 +75,7 @@ static int by_due_time(const void *a, const void *b)
 static bool follows(const struct coalesce_end *end, const struct coalesce_end *first, uint32_t count)
 {
     return count < LIMIT_CLAIM_COUNT_MAX &&
-           same_trigger(&end->result.occurrence, &first->result.occurrence) &&
+           known_series_compare(&end->result.occurrence, &first->result.occurrence) == 0 &&
            end->result.generation == first->result.generation && end->step_ms == first->step_ms &&
            hash_equal(&end->result.definition, &first->result.definition) &&
            end->result.occurrence.due_ms ==
@@ -179,7 +166,7 @@ static bool goes_on(const struct coalesce_verdict *held, const struct ledger_ver
                     uint64_t step_ms)
 {
     return held->step_ms == step_ms && held->verdict.status == verdict->status &&
-           same_trigger(&held->verdict.occurrence, &verdict->occurrence) &&
+           known_series_compare(&held->verdict.occurrence, &verdict->occurrence) == 0 &&
            verdict->occurrence.due_ms == held->verdict.last_due_ms + (int64_t)step_ms &&
            strcmp(held->verdict.reason, verdict->reason) == 0;
 }

@@ -5,6 +5,7 @@
 #include "node/core/client/answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
+#include "node/core/ledger/row.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/replication.h"
@@ -21,11 +22,20 @@
 
 struct batch { // items signed together
     enum envelope_kind kind;
-    const void *items;
-    size_t count;
-    size_t item_size;
+    struct row_list items;
     bool is_sequel; // a claim speaks for all before it, so it must not outlive the verdict on that
 };
+
+// Every item begins with the name of its job.
+_Static_assert(offsetof(struct ledger_claim, occurrence.job) == 0, "the job comes first");
+_Static_assert(offsetof(struct ledger_result, occurrence.job) == 0, "the job comes first");
+_Static_assert(offsetof(struct ledger_verdict, occurrence.job) == 0, "the job comes first");
+_Static_assert(offsetof(struct ledger_cursor, job) == 0, "the job comes first");
+
+static const char *job_at(const struct batch *batch, size_t index)
+{
+    return (const char *)batch->items.any + index * batch->items.item_size;
+}
 
 // How many of the items, from the first on, one record takes: as many as there is room for in the list of
 // those that shall keep it.
@@ -34,8 +44,8 @@ static size_t fitting(struct runs *runs, const struct batch *batch)
     struct node_id holders[REPLICATION_HOLDER_MAX], own[REPLICATION_HOLDER_MAX];
     const char *last = "";
     size_t holder_count = 0, count = 0;
-    for (; count < MIN_OF(batch->count, (size_t)LIMIT_LEDGER_ITEM_COUNT_MAX); count++) {
-        const char *job = (const char *)batch->items + count * batch->item_size;
+    for (; count < MIN_OF(batch->items.count, (size_t)LIMIT_LEDGER_ITEM_COUNT_MAX); count++) {
+        const char *job = job_at(batch, count);
         if (strcmp(job, last) == 0)
             continue;
         size_t own_count = replication_find_holders(runs->ledger, &job, 1, own), before = holder_count;
@@ -51,82 +61,80 @@ static void offer_to_keepers(struct runs *runs, const struct batch *batch, const
                              struct bytes envelope)
 {
     const char *jobs[LIMIT_LEDGER_ITEM_COUNT_MAX];
-    for (size_t i = 0; i < batch->count; i++)
-        jobs[i] = (const char *)batch->items + i * batch->item_size;
-    replication_record(runs->ledger, id, envelope, jobs, batch->count);
+    for (size_t i = 0; i < batch->items.count; i++)
+        jobs[i] = job_at(batch, i);
+    replication_record(runs->ledger, id, envelope, jobs, batch->items.count);
 }
 
 // Whatever comes after these jobs is made due by it.
 static void tell_followers(struct runs *runs, const struct batch *batch, const struct hash *id,
                            struct bytes envelope)
 {
-    bool is_result = batch->kind == ENVELOPE_RESULT;
-    struct event_row row = {.kind = is_result ? EVENT_ROW_RESULT : EVENT_ROW_VERDICT,
-                            .envelope = envelope,
-                            .record = *id,
-                            .signer = runs->self->id};
-    if (!is_result && batch->kind != ENVELOPE_VERDICT)
+    struct event_row row = {.envelope = envelope, .record = *id, .signer = runs->self->id};
+    if (batch->kind != ENVELOPE_RESULT && batch->kind != ENVELOPE_VERDICT)
         return;
-    for (size_t i = 0; i < batch->count; i++) {
-        row.index = (uint32_t)i;
-        if (is_result)
-            row.is.result = ((const struct ledger_result *)batch->items)[i];
-        else
-            row.is.verdict = ((const struct ledger_verdict *)batch->items)[i];
+    for (size_t i = 0; i < batch->items.count; i++) {
+        row_list_get(&batch->items, i, &row);
         ends_note(runs->causes, &row);
     }
     ends_offer(runs->causes, id, envelope);
 }
 
-static uint64_t write_record(struct runs *runs, const struct batch *batch, const struct buffer *body)
+static void encode(const struct row_list *items, struct buffer *out)
 {
-    enum envelope_kind kind = batch->kind;
-    assert(batch->count > 0); // or it would go on for ever
-    struct buffer envelope = {0};
-    struct record_id id = envelope_sign(&runs->self->signer, kind, buffer_view(body), &envelope);
+    if (items->kind == EVENT_ROW_CLAIM)
+        ledger_claims_encode(items->claims, items->count, out);
+    else if (items->kind == EVENT_ROW_VERDICT)
+        ledger_verdicts_encode(items->verdicts, items->count, out);
+    else if (items->kind == EVENT_ROW_CURSOR)
+        ledger_cursors_encode(items->cursors, items->count, out);
+    else
+        ledger_results_encode(items->results, items->count, out);
+}
+
+static uint64_t write_record(struct runs *runs, const struct batch *batch)
+{
+    assert(batch->items.count > 0); // or it would go on for ever
+    struct buffer body = {0}, envelope = {0};
+    encode(&batch->items, &body);
+    struct record_id id = envelope_sign(&runs->self->signer, batch->kind, buffer_view(&body), &envelope);
     const struct effect_write write = {.kind = EFFECT_WRITE_LEDGER,
                                        .class = EFFECT_WRITE_MUST,
                                        .is_sequel = batch->is_sequel,
                                        .record = id.hash,
-                                       .record_kind = (uint8_t)kind,
+                                       .record_kind = (uint8_t)batch->kind,
                                        .signer = runs->self->id,
                                        .envelope = buffer_view(&envelope)};
     uint64_t ticket = outbox_write(&runs->self->outbox, &write);
     offer_to_keepers(runs, batch, &id.hash, buffer_view(&envelope));
     tell_followers(runs, batch, &id.hash, buffer_view(&envelope));
     buffer_deinit(&envelope);
+    buffer_deinit(&body);
     return ticket;
 }
 
-// Signs all items, in as many records as it takes.
-#define FLUSH(runs, field, envelope_kind, encode)                                                            \
-    do {                                                                                                     \
-        struct ledger_writer *flushed = &(runs)->ledger->writer;                                             \
-        for (size_t at = 0; at < flushed->field##_count;) {                                                  \
-            struct buffer body = {0};                                                                        \
-            struct batch batch = {.kind = (envelope_kind),                                                   \
-                                  .is_sequel = ticket != 0,                                                  \
-                                  .items = &flushed->field##s[at],                                           \
-                                  .count = flushed->field##_count - at,                                      \
-                                  .item_size = sizeof *flushed->field##s};                                   \
-            batch.count = fitting((runs), &batch);                                                           \
-            encode(&flushed->field##s[at], batch.count, &body);                                              \
-            ticket = write_record((runs), &batch, &body);                                                    \
-            buffer_deinit(&body);                                                                            \
-            at += batch.count;                                                                               \
-        }                                                                                                    \
-    } while (0)
+// Signs all items, in as many records as it takes. `ticket`: of the last record of this step; 0: none yet.
+static void write_all(struct runs *runs, enum envelope_kind kind, struct row_list rest, uint64_t *ticket)
+{
+    while (rest.count) {
+        struct batch batch = {.kind = kind, .items = rest, .is_sequel = *ticket != 0};
+        batch.items.count = fitting(runs, &batch);
+        *ticket = write_record(runs, &batch);
+        rest.any = (const char *)rest.any + batch.items.count * rest.item_size;
+        rest.count -= batch.items.count;
+    }
+}
 
 void ledger_flush(struct runs *runs)
 {
     struct ledger_writer *book = &runs->ledger->writer;
     uint64_t ticket = 0;
-    bool has_results = book->result_count > 0;
-    FLUSH(runs, claim, ENVELOPE_CLAIM, ledger_claims_encode);
-    FLUSH(runs, verdict, ENVELOPE_VERDICT, ledger_verdicts_encode);
-    FLUSH(runs, cursor, ENVELOPE_CURSOR, ledger_cursors_encode);
-    FLUSH(runs, result, ENVELOPE_RESULT, ledger_results_encode);
-    if (has_results)
+    write_all(runs, ENVELOPE_CLAIM, ROW_LIST(EVENT_ROW_CLAIM, book->claims, book->claim_count), &ticket);
+    write_all(runs, ENVELOPE_VERDICT, ROW_LIST(EVENT_ROW_VERDICT, book->verdicts, book->verdict_count),
+              &ticket);
+    write_all(runs, ENVELOPE_CURSOR, ROW_LIST(EVENT_ROW_CURSOR, book->cursors, book->cursor_count), &ticket);
+    write_all(runs, ENVELOPE_RESULT, ROW_LIST(EVENT_ROW_RESULT, book->results, book->result_count), &ticket);
+    if (book->result_count)
         runs_results_written(runs, ticket);
     for (size_t i = 0; i < book->result_count; i++)
         answer_cause_settled(runs->answers, &book->results[i].occurrence.cause);

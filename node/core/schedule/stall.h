@@ -9,7 +9,7 @@
 // owner or, where no node may own it, by the first of its keepers: they keep and settle, they do not run.
 // While the stretch goes on, the verdict is written anew with a later end: after a minute, when it has become
 // eight times as long, and so on, at least once a day. So a long stretch costs few records, and is one for
-// whoever reads them (ledger/history_part.c). What is not written yet is open, with the same reason.
+// whoever reads them (ledger/history_stretch.c). What is not written yet is open, with the same reason.
 //
 // Nobody whose clock is not trusted judges due times of the calendar. Who is blocked may catch up: a due time
 // is given up as blocked only when it can no longer be caught up.

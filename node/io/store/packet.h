@@ -6,7 +6,7 @@
 
 #include <stdatomic.h>
 
-#include "node/core/event.h"
+#include "node/core/ledger/row.h"
 #include "proto/envelope.h"
 
 struct packet {
@@ -15,14 +15,7 @@ struct packet {
     struct buffer memory; // of the envelope
     struct envelope envelope;
     struct hash record;
-    size_t count;
-    union { // by envelope.kind
-        struct ledger_claim *claims;
-        struct ledger_result *results;
-        struct ledger_verdict *verdicts;
-        struct ledger_cursor *cursors;
-        struct ledger_segment *segments;
-    } items;
+    struct row_list items;
 };
 
 // Takes the buffer over, whatever comes of it. NULL when it is no record of the ledger this build can

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "node/core/event.h"
-#include "node/core/ledger/occurrence.h"
+#include "node/core/ledger/row.h"
 #include "node/io/store/reading.h"
 
 struct search {
@@ -12,9 +12,10 @@ struct search {
     size_t count;
 };
 
-static void add(struct search *search, const struct ledger_occurrence *occurrence)
+static void add(struct search *search, const struct ledger_occurrence *first, int64_t due_ms)
 {
-    const struct series series = series_of(occurrence, occurrence->due_ms);
+    struct series series = {*first, due_ms};
+    series.first.due_ms = due_ms;
     for (size_t i = 0; i < search->count; i++)
         if (series_overlap(&search->series[i], &series))
             return;
@@ -22,30 +23,15 @@ static void add(struct search *search, const struct ledger_occurrence *occurrenc
         search->series[search->count++] = series;
 }
 
-static void look(struct search *search, const struct ledger_occurrence *first, int64_t due_ms,
-                 const struct run_id *run)
-{
-    struct ledger_occurrence due = *first;
-    due.due_ms = due_ms;
-    if (memcmp(run, &search->wanted->low, sizeof *run) >= 0 &&
-        memcmp(run, &search->wanted->high, sizeof *run) <= 0)
-        add(search, &due);
-}
-
 static bool take(void *context, const struct event_row *row, struct packet *packet)
 {
     struct search *search = context;
-    const struct ledger_claim *claim = &row->is.claim;
-    const struct ledger_result *result = &row->is.result;
+    struct row_run run;
     (void)packet;
-    for (uint32_t i = 1; row->kind == EVENT_ROW_CLAIM && i < claim->count; i++) {
-        struct run_id run = occurrence_claimed_run(claim, i);
-        look(search, &claim->occurrence, ledger_claim_due_ms(claim, i), &run);
-    }
-    for (uint32_t i = 1; row->kind == EVENT_ROW_RESULT && i < result->count; i++) {
-        struct run_id run = occurrence_ended_run(result, &row->signer, i);
-        look(search, &result->occurrence, ledger_result_due_ms(result, i), &run);
-    }
+    for (uint32_t i = 1; row_run(row, i, &run); i++)
+        if (memcmp(&run.id, &search->wanted->low, sizeof run.id) >= 0 &&
+            memcmp(&run.id, &search->wanted->high, sizeof run.id) <= 0)
+            add(search, row_occurrence(row), run.due_ms);
     return search->count < search->wanted->limit;
 }
 

@@ -92,7 +92,7 @@ int reading_finish(struct reading *reading)
             ledger = reference->ledger;
             outcome = fetch(reading, ledger, &packet);
         }
-        if (outcome || !packet || (size_t)reference->position >= packet->count)
+        if (outcome || !packet || (size_t)reference->position >= packet->items.count)
             continue;
         struct event_row row;
         packet_row(packet, (size_t)reference->position, &row);

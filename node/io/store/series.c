@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/core/ledger/known.h"
+
 struct series series_of(const struct ledger_occurrence *occurrence, int64_t last_ms)
 {
     return (struct series){*occurrence, MAX_OF(last_ms, occurrence->due_ms)};
@@ -44,8 +46,5 @@ void series_read(sqlite3_stmt *statement, struct series *ret_series)
 
 bool series_overlap(const struct series *a, const struct series *b)
 {
-    return a->first.due_ms <= b->last_ms && a->last_ms >= b->first.due_ms && a->first.life == b->first.life &&
-           a->first.schedule_version == b->first.schedule_version && a->first.trigger == b->first.trigger &&
-           node_id_equal(&a->first.target, &b->first.target) &&
-           hash_equal(&a->first.cause, &b->first.cause) && strcmp(a->first.job, b->first.job) == 0;
+    return known_series_overlap(&a->first, a->last_ms, &b->first, b->last_ms);
 }

@@ -28,6 +28,7 @@ static void item_of(const struct packet *packet, size_t index, struct item *ret_
     packet_row(packet, index, &row);
     *ret_item = (struct item){.series = series_of(row_occurrence(&row), row_last_due_ms(&row)),
                               .has_run = row.kind != EVENT_ROW_VERDICT,
+                              .status = row_status(&row),
                               .at_ms = row_written_ms(&row)};
     if (row.kind == EVENT_ROW_CLAIM) {
         ret_item->run = row.is.claim.run;
@@ -37,10 +38,8 @@ static void item_of(const struct packet *packet, size_t index, struct item *ret_
         ret_item->run = row.is.result.run;
         ret_item->count = row.is.result.count;
         ret_item->step_ms = row.is.result.step_ms;
-        ret_item->status = row.is.result.status;
     } else {
         ret_item->count = (uint32_t)MIN_OF(row.is.verdict.count, UINT32_MAX);
-        ret_item->status = row.is.verdict.status;
     }
 }
 
@@ -178,7 +177,7 @@ static bool has_items(const struct packet *packet)
 static bool is_welcome(struct database *database, const struct packet *packet)
 {
     bool is_welcome = !has_items(packet);
-    for (size_t i = 0; !is_welcome && i < packet->count; i++) {
+    for (size_t i = 0; !is_welcome && i < packet->items.count; i++) {
         struct item item;
         item_of(packet, i, &item);
         if (!item.series.last_ms)
@@ -221,7 +220,7 @@ static int add_ledger(struct database *database, const struct effect_write *writ
     } else if (!outcome && !ledger && has_items(packet)) {
         outcome = find_to_mend(database, packet, &ledger);
     }
-    for (size_t i = 0; ledger && i < packet->count && !outcome; i++)
+    for (size_t i = 0; ledger && i < packet->items.count && !outcome; i++)
         outcome = add_part(database, packet, i, ledger);
     packet_release(packet);
     return outcome;

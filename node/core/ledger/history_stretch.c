@@ -2,9 +2,25 @@
 
 #include "node/core/calendar/due.h"
 #include "proto/ids.h"
+#include "proto/ledger.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+static int compare_series(const struct history_due *a, const struct history_due *b)
+{
+    int order = strcmp(a->job, b->job);
+    if (!order)
+        order = (a->life > b->life) - (a->life < b->life);
+    return order ? order : known_key_compare_series(&a->key, &b->key);
+}
+
+static const char *reason_of(const struct history_due *due)
+{
+    return due->reason ? due->reason : "";
+}
+
+// --- parting ---
 
 // The due times of one stretch: as its trigger says, or evenly spaced where the trigger is not known here.
 struct series {
@@ -48,9 +64,7 @@ static bool find_series(const struct history_due *stretch, const struct due *tri
 
 static bool overlap(const struct history_due *a, const struct history_due *b)
 {
-    return a->life == b->life && a->key.schedule_version == b->key.schedule_version &&
-           a->key.trigger == b->key.trigger && node_id_equal(&a->key.target, &b->key.target) &&
-           a->key.due_ms <= b->last_due_ms && b->key.due_ms <= a->last_due_ms && strcmp(a->job, b->job) == 0;
+    return a->key.due_ms <= b->last_due_ms && b->key.due_ms <= a->last_due_ms && compare_series(a, b) == 0;
 }
 
 // Of two that overlap: a single due time tells of itself, whatever a stretch says; else the higher
@@ -77,7 +91,7 @@ static void raise_verdict(struct history_due *single, const struct history_due *
     single->verdict_holders = stretch->verdict_holders;
     single->at_ms = stretch->at_ms;
     free(single->reason);
-    single->reason = base_copy_text(stretch->reason ? stretch->reason : "");
+    single->reason = base_copy_text(reason_of(stretch));
 }
 
 struct span {
@@ -116,7 +130,7 @@ static void add_piece(struct history *gather, const struct history_due *stretch,
     assert(count > 0 && span->first_ms <= span->last_ms);
     struct history_due *piece = APPEND(gather->items, gather->count, gather->capacity);
     *piece = *stretch;
-    piece->reason = base_copy_text(stretch->reason ? stretch->reason : "");
+    piece->reason = base_copy_text(reason_of(stretch));
     piece->key.due_ms = span->first_ms;
     piece->last_due_ms = span->last_ms;
     piece->count = count;
@@ -163,15 +177,12 @@ static bool is_outgrown(const struct history *gather, const struct history_due *
     return false;
 }
 
+// What outgrows one that is marked outgrows all that this one does.
 static void remove_outgrown(struct history *gather)
 {
-    bool *outgrown = base_alloc(gather->count + 1, sizeof *outgrown);
     for (size_t i = 0; i < gather->count; i++)
-        outgrown[i] = is_outgrown(gather, &gather->items[i]);
-    for (size_t i = 0; i < gather->count; i++)
-        if (outgrown[i])
+        if (is_outgrown(gather, &gather->items[i]))
             gather->items[i].count = 0;
-    free(outgrown);
     remove_parted(gather);
 }
 
@@ -197,4 +208,84 @@ void history_part(struct history *gather, history_find_trigger *find_trigger, co
             gather->items[i].count = 0;
     free(is_parted);
     remove_parted(gather);
+}
+
+// --- joining ---
+
+static int by_series(const void *a, const void *b)
+{
+    const struct history_due *left = a, *right = b;
+    int order = compare_series(left, right);
+    return order ? order : known_key_compare(&left->key, &right->key);
+}
+
+static bool never_ran(const struct history_due *due)
+{
+    bool ran = due->verdict == LEDGER_OPEN || due->count == 0 || !hash_is_zero(&due->key.cause);
+    for (size_t i = 0; i < due->run_count; i++)
+        ran |= due->runs[i].status != LEDGER_OPEN || due->runs[i].is_live;
+    return !ran;
+}
+
+static int64_t step_ms(const struct history_due *stretch)
+{
+    return stretch->count > 1 ? (stretch->last_due_ms - stretch->key.due_ms) / ((int64_t)stretch->count - 1)
+                              : 0;
+}
+
+static bool is_next(const struct due *trigger, int64_t after_ms, int64_t due_ms)
+{
+    int64_t next_ms;
+    return due_next(trigger, after_ms, &next_ms) && next_ms == due_ms;
+}
+
+// Nothing is due between the end of the one and the beginning of the other.
+static bool adjoin(const struct history_due *a, const struct history_due *b, const struct due *trigger)
+{
+    int64_t last_ms = a->count > 1 ? a->last_due_ms : a->key.due_ms;
+    if (trigger) // a clock that was behind made due what lies before the schedule
+        return is_next(trigger, last_ms - 1, last_ms) && is_next(trigger, last_ms, b->key.due_ms);
+    int64_t step = step_ms(a) ? step_ms(a) : step_ms(b);
+    return step > 0 && b->key.due_ms - last_ms == step;
+}
+
+static void drop_runs(struct history_due *due)
+{
+    for (size_t i = 0; i < due->run_count; i++)
+        free(due->runs[i].reason);
+    free(due->runs);
+    due->runs = NULL;
+    due->run_count = due->run_capacity = 0;
+}
+
+static void add(struct history_due *stretch, struct history_due *due)
+{
+    assert(due->key.due_ms > stretch->key.due_ms); // they were sorted, and adjoin
+    stretch->last_due_ms = due->count > 1 ? due->last_due_ms : due->key.due_ms;
+    stretch->count += due->count;
+    stretch->at_ms = MAX_OF(stretch->at_ms, due->at_ms);
+    stretch->verdict_holders &= due->verdict_holders;
+    drop_runs(stretch);
+    drop_runs(due);
+    free(due->reason);
+}
+
+void history_join(struct history *gather, history_find_trigger *find_trigger, const void *context)
+{
+    size_t kept = 0;
+    if (!gather->count)
+        return;
+    qsort(gather->items, gather->count, sizeof *gather->items, by_series);
+    for (size_t i = 1; i < gather->count; i++) {
+        struct history_due *stretch = &gather->items[kept], *due = &gather->items[i];
+        bool is_one = never_ran(stretch) && never_ran(due) && compare_series(stretch, due) == 0 &&
+                      stretch->verdict == due->verdict && strcmp(reason_of(stretch), reason_of(due)) == 0 &&
+                      adjoin(stretch, due, find_trigger(context, due));
+        if (is_one)
+            add(stretch, due);
+        else
+            gather->items[++kept] = *due;
+    }
+    assert(kept < gather->count);
+    gather->count = kept + 1;
 }
