@@ -60,34 +60,18 @@ void api_request(struct api *api, uint64_t client, const struct control_request 
 }
 
 // A record that another node sent holds items of other jobs and due times as well.
-static bool concerns(const struct answer *answer, const struct ledger_occurrence *occurrence,
-                     int64_t last_due_ms)
+static bool wants(const struct answer *answer, const struct event_row *row)
 {
+    const struct ledger_occurrence *occurrence = row_occurrence(row);
+    if (row->kind == EVENT_ROW_SEGMENT)
+        return run_id_equal(&row->is.segment.run, &answer->run);
+    if (!occurrence)
+        return row->kind == EVENT_ROW_STORY;
     if (answer->job[0] && strcmp(answer->job, occurrence->job) != 0)
         return false;
     if (answer->kind == CONTROL_WHY && answer->at_ms && occurrence->due_ms)
-        return occurrence->due_ms <= answer->at_ms && answer->at_ms <= last_due_ms;
+        return occurrence->due_ms <= answer->at_ms && answer->at_ms <= row_last_due_ms(row);
     return answer->kind != CONTROL_WAIT || hash_equal(&answer->cause, &occurrence->cause);
-}
-
-static bool wants(const struct answer *answer, const struct event_row *row)
-{
-    switch (row->kind) {
-    case EVENT_ROW_CLAIM:
-    case EVENT_ROW_RESULT:
-    case EVENT_ROW_VERDICT:
-        return concerns(answer, row_occurrence(row), row_last_due_ms(row));
-    case EVENT_ROW_SEGMENT:
-        return run_id_equal(&row->is.segment.run, &answer->run);
-    case EVENT_ROW_STORY:
-        return true;
-    case EVENT_ROW_RECORD:
-    case EVENT_ROW_CURSOR:
-    case EVENT_ROW_META:
-    case EVENT_ROW_LIST:
-        return false;
-    }
-    return false;
 }
 
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source)
@@ -102,15 +86,6 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
         api_why_row(answer, row);
     else
         history_row(&answer->gather, row, source);
-}
-
-void api_live(struct api *api, uint64_t query, const struct run_id *run, int64_t started_ms)
-{
-    struct answer *answer = answer_find(api->answers, query);
-    if (!answer || answer->live_count == LIMIT_RUNNING_COUNT_MAX)
-        return;
-    answer->live = base_resize(answer->live, answer->live_count + 1, sizeof *answer->live);
-    answer->live[answer->live_count++] = (struct answer_live_run){*run, started_ms};
 }
 
 // Of a job that each node sees to, what went wrong anywhere counts.
@@ -149,17 +124,6 @@ void api_ask_latest(struct api *api, struct answer *answer)
         all_said(api, answer);
 }
 
-void api_rows_done(struct api *api, uint64_t query, bool failed)
-{
-    struct answer *answer = answer_find(api->answers, query);
-    if (!answer)
-        return;
-    if (failed)
-        answer_unreachable(answer, fleet_node_name(api->fleet, &api->self->id));
-    if (--answer->waiting == 0)
-        all_said(api, answer);
-}
-
 void api_peer_done(struct api *api, uint64_t query, const char *in_vain)
 {
     struct answer *answer = answer_find(api->answers, query);
@@ -169,6 +133,11 @@ void api_peer_done(struct api *api, uint64_t query, const char *in_vain)
         answer_unreachable(answer, in_vain);
     if (--answer->waiting == 0)
         all_said(api, answer);
+}
+
+void api_rows_done(struct api *api, uint64_t query, bool failed)
+{
+    api_peer_done(api, query, failed ? fleet_node_name(api->fleet, &api->self->id) : NULL);
 }
 
 void api_tick(struct api *api)
@@ -203,12 +172,10 @@ void api_broken(struct api *api)
 {
     for (size_t i = api->answers->count; i-- > 0;) {
         struct answer *answer = api->answers->items[i];
-        if (answer->stage != ANSWER_STORING || answer->ticket <= api->self->settled_ticket)
-            continue;
-        answer_last(
-            api->answers, answer->client, 5,
-            "this node's disk broke as that was written, and others may have it already: look at another "
-            "node before you say it again there");
-        answer_end(api->answers, answer);
+        if (answer->stage == ANSWER_STORING && answer->ticket > api->self->settled_ticket)
+            answer_close(
+                api->answers, answer, 5,
+                "this node's disk broke as that was written, and others may have it already: look at another "
+                "node before you say it again there");
     }
 }

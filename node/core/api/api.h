@@ -44,7 +44,6 @@ void api_broken(struct api *api);                   // no more will be
 // What is said to the question `query`, by this disk or by other nodes. Nothing happens when nobody waits for
 // it any more. `source` is whose disk the row is from.
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source);
-void api_live(struct api *api, uint64_t query, const struct run_id *run, int64_t started_ms); // it runs there
 void api_latest(struct api *api, uint64_t query, const struct message_latest *latest);
 void api_rows_done(struct api *api, uint64_t query, bool failed);         // this disk has said all
 void api_peer_done(struct api *api, uint64_t query, const char *in_vain); // a name: it did not answer
@@ -60,7 +59,6 @@ void api_ask_latest(struct api *api, struct answer *answer);
 void api_status(struct api *api, uint64_t client, const struct control_request *request);
 void api_status_done(struct api *api, struct answer *answer);
 void api_members(struct api *api, uint64_t client, const struct control_request *request);
-void api_authority(struct api *api, uint64_t client, const struct control_request *request);
 void api_clock_trust(struct api *api, uint64_t client, const struct control_request *request);
 void api_clock_trusted(struct api *api, struct answer *answer); // that is durable
 
@@ -94,12 +92,13 @@ void api_why(struct api *api, uint64_t client, const struct control_request *req
 void api_why_row(struct answer *answer, const struct event_row *row); // a line of the story
 void api_why_done(struct api *api, struct answer *answer);
 
-// api_put.c, api_emit.c: what people and programs give. Answered when it is durable.
+// api_put.c: what people and programs give. Answered when it is durable.
 void api_put(struct api *api, uint64_t client, const struct control_request *request);
 void api_put_done(struct api *api, struct answer *answer);
 void api_emit(struct api *api, uint64_t client, const struct control_request *request);
 
 // api_signed.c: records as they are.
+void api_authority(struct api *api, uint64_t client, const struct control_request *request);
 void api_signed(struct api *api, uint64_t client, const struct control_request *request);
 void api_invites(struct api *api, uint64_t client, const struct control_request *request);
 

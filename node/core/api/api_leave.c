@@ -70,8 +70,7 @@ void api_drain_more(struct api *api, struct answer *answer)
 {
     size_t kept = 0;
     if (!api->self->drained) {
-        answer_last(api->answers, answer->client, 1, "somebody undid the drain meanwhile");
-        answer_end(api->answers, answer);
+        answer_close(api->answers, answer, 1, "somebody undid the drain meanwhile");
         return;
     }
     coalesce_write_all(api->runs);
@@ -82,11 +81,10 @@ void api_drain_more(struct api *api, struct answer *answer)
     for (size_t i = 0; i < api->jobs->count; i++)
         kept += api->jobs->items[i]->tenure.role == TENURE_OWNER;
     if (kept)
-        answer_last(api->answers, answer->client, 0, "drained; %zu job%s, because no other node may run %s",
-                    kept, kept == 1 ? " stays" : "s stay", kept == 1 ? "it" : "them");
+        answer_close(api->answers, answer, 0, "drained; %zu job%s, because no other node may run %s", kept,
+                     kept == 1 ? " stays" : "s stay", kept == 1 ? "it" : "them");
     else
-        answer_last(api->answers, answer->client, 0, "drained; nothing is owned and nothing runs here");
-    answer_end(api->answers, answer);
+        answer_close(api->answers, answer, 0, "drained; nothing is owned and nothing runs here");
 }
 
 void api_leave(struct api *api, uint64_t client, const struct control_request *request)
@@ -140,12 +138,11 @@ void api_leave_more(struct api *api, struct answer *answer)
                    has_others(api) &&
                    (!gossip_is_shared(api->fleet->gossip) || replication_waits(api->ledger));
     if (is_lost)
-        answer_last(api->answers, answer->client, 0,
-                    "what was written here last may have reached nobody, nor that this node left; "
-                    "where the others still wait for it: `katydid expel %s`",
-                    fleet_node_name(api->fleet, &api->self->id));
+        answer_close(api->answers, answer, 0,
+                     "what was written here last may have reached nobody, nor that this node left; "
+                     "where the others still wait for it: `katydid expel %s`",
+                     fleet_node_name(api->fleet, &api->self->id));
     else
-        answer_last(api->answers, answer->client, 0, "%s", "");
-    answer_end(api->answers, answer);
+        answer_close(api->answers, answer, 0, "%s", "");
     outbox_exit(&api->self->outbox);
 }

@@ -19,7 +19,7 @@
 
 enum { ANSWER_LOGS_POLL_MS = 1000 };
 
-static void query_page(struct api *api, struct answer *answer)
+void api_logs_more(struct api *api, struct answer *answer)
 {
     answer->stage = ANSWER_SEGMENTS;
     answer->is_behind = false;
@@ -76,19 +76,6 @@ static const struct history_run *choose(struct api *api, struct answer *answer)
     return NULL;
 }
 
-static void finish(struct api *api, struct answer *answer)
-{
-    bool is_given_up = !answer->next_segment && answer->output_bytes && !answer->unreachable_count;
-    if (!is_given_up) {
-        answer_finish(api->answers, answer, 0);
-        return;
-    }
-    answer_last(api->answers, answer->client, 0,
-                "its %llu bytes of output were given up, to make room for what others said since",
-                (unsigned long long)answer->output_bytes);
-    answer_end(api->answers, answer);
-}
-
 static void page_done(struct api *api, struct answer *answer)
 {
     bool is_full = answer->segment_count >= ANSWER_LOGS_PAGE;
@@ -96,14 +83,18 @@ static void page_done(struct api *api, struct answer *answer)
     if ((is_full || answer->follow) && answer->unread_bytes >= ANSWER_LOGS_UNREAD_MAX) {
         answer->stage = ANSWER_SENDING;
     } else if (is_full) {
-        query_page(api, answer);
+        api_logs_more(api, answer);
     } else if (answer->follow && runs_find(api->runs, &answer->run)) {
         answer->stage = ANSWER_FOLLOWING;
     } else if (answer->follow && is_running_elsewhere(answer, &answer->run)) {
         answer->stage = ANSWER_POLLING;
         answer->poll_ms = api->self->now_ms + ANSWER_LOGS_POLL_MS;
+    } else if (!answer->next_segment && answer->output_bytes && !answer->unreachable_count) {
+        answer_close(api->answers, answer, 0,
+                     "its %llu bytes of output were given up, to make room for what others said since",
+                     (unsigned long long)answer->output_bytes);
     } else {
-        finish(api, answer);
+        answer_finish(api->answers, answer, 0);
     }
 }
 
@@ -115,21 +106,8 @@ void api_drained(struct api *api, uint64_t client)
             continue;
         answer->unread_bytes = 0;
         if (answer->stage == ANSWER_SENDING || (answer->stage == ANSWER_FOLLOWING && answer->is_behind))
-            query_page(api, answer);
+            api_logs_more(api, answer);
     }
-}
-
-void api_logs_more(struct api *api, struct answer *answer)
-{
-    query_page(api, answer);
-}
-
-static void chosen(struct api *api, struct answer *answer, const struct history_run *run)
-{
-    answer->run = run->run;
-    answer->output_bytes = run->output_bytes;
-    answer->run_is_known = true;
-    query_page(api, answer);
 }
 
 // The run whose id begins as asked.
@@ -153,14 +131,14 @@ void api_logs_done(struct api *api, struct answer *answer)
     }
     const struct history_run *run = answer->run_prefix[0] ? find_prefix(answer) : choose(api, answer);
     if (run) {
-        chosen(api, answer, run);
-        return;
+        answer->run = run->run;
+        answer->output_bytes = run->output_bytes;
+        answer->run_is_known = true;
+        api_logs_more(api, answer);
+    } else if (answer->run_prefix[0]) {
+        answer_close(api->answers, answer, 4, "no run has an id that begins so; `katydid runs` lists them");
+    } else {
+        answer_close(api->answers, answer, 4, "%s has not run yet; `katydid next %s` says when it will",
+                     answer->job, answer->job);
     }
-    if (!answer->run_prefix[0])
-        answer_last(api->answers, answer->client, 4,
-                    "%s has not run yet; `katydid next %s` says when it will", answer->job, answer->job);
-    else
-        answer_last(api->answers, answer->client, 4,
-                    "no run has an id that begins so; `katydid runs` lists them");
-    answer_end(api->answers, answer);
 }

@@ -38,49 +38,43 @@ void api_rejoin(struct api *api, uint64_t client, const struct control_request *
 }
 
 // Who answers at one of the places; NULL: nobody yet.
-static const struct members_node *find_met(const struct api *api, struct address *ret_address)
+static const struct members_node *find_met(const struct api *api)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
         if (members_is_self(members, node) || !members_is_counted(node) || node->is_behind)
             continue;
-        for (size_t k = 0; k < api->net->discovery.wanted_count; k++) {
-            if (!address_equal(&node->reached, &api->net->discovery.wanted[k]))
-                continue;
-            *ret_address = node->reached;
-            return node;
-        }
+        for (size_t k = 0; k < api->net->discovery.wanted_count; k++)
+            if (address_equal(&node->reached, &api->net->discovery.wanted[k]))
+                return node;
     }
     return NULL;
 }
 
-static void say_met(struct api *api, struct answer *answer)
+static void say_met(struct api *api, struct answer *answer, const struct members_node *node)
 {
     struct control_status status = {0};
-    struct address address;
     char text[ADDRESS_TEXT_ROOM];
-    const struct members_node *node = find_met(api, &address);
     fleet_count_members(api->fleet, &status);
-    address_print(node ? &address : &api->net->discovery.wanted[0], text);
+    address_print(node ? &node->reached : &api->net->discovery.wanted[0], text);
     if (node)
-        answer_last(api->answers, answer->client, 0, "node %s answers at %s; %u of %u members are there",
-                    fleet_node_name(api->fleet, &node->id), text, status.members_alive,
-                    status.members_alive + status.members_suspect + status.members_dead);
+        answer_close(api->answers, answer, 0, "node %s answers at %s; %u of %u members are there",
+                     fleet_node_name(api->fleet, &node->id), text, status.members_alive,
+                     status.members_alive + status.members_suspect + status.members_dead);
     else
-        answer_last(
-            api->answers, answer->client, 1,
+        answer_close(
+            api->answers, answer, 1,
             "no node of this fleet answers at %s: does its agent run, and do UDP and TCP of that port get "
             "through, both ways?",
             text);
-    answer_end(api->answers, answer);
 }
 
 void api_rejoin_more(struct api *api, struct answer *answer)
 {
-    struct address address;
-    if (find_met(api, &address) || api->self->now_ms >= answer->deadline_ms) {
-        say_met(api, answer);
+    const struct members_node *met = find_met(api);
+    if (met || api->self->now_ms >= answer->deadline_ms) {
+        say_met(api, answer, met);
         return;
     }
     for (size_t i = 0; i < api->net->discovery.wanted_count; i++)

@@ -45,28 +45,28 @@ static void add_live(struct api *api, const struct answer *answer, struct histor
     }
 }
 
-// The trigger as it was when the due time was decided; NULL: it is not known any more.
-static const struct jobs_slot *find_slot(const struct api *api, const struct history_due *due)
+// The job, while its schedule is still the one that the due time is of.
+static const struct job *find_job(const struct api *api, const struct history_due *due)
 {
     const struct job *job = jobs_find(api->jobs, due->job);
-    bool is_same = job && job->row && job->life == due->life &&
-                   job->schedule_version == due->key.schedule_version && due->key.trigger < job->slot_count;
-    return is_same && job->slots[due->key.trigger].compiled ? &job->slots[due->key.trigger] : NULL;
+    return job && job->row && job->life == due->life && job->schedule_version == due->key.schedule_version
+               ? job
+               : NULL;
 }
 
+// The trigger as it was when the due time was decided; NULL: it is not known any more.
 static const struct due *find_trigger(const void *api, const struct history_due *due)
 {
-    const struct jobs_slot *slot = find_slot(api, due);
-    return slot ? slot->compiled : NULL;
+    const struct job *job = find_job(api, due);
+    return job && due->key.trigger < job->slot_count ? job->slots[due->key.trigger].compiled : NULL;
 }
 
 // The distance of the due times of a stretch; 0 where they are not evenly spaced.
 static uint64_t step_ms(const struct api *api, const struct history_due *due)
 {
-    const struct jobs_slot *slot = due->count > 1 ? find_slot(api, due) : NULL;
-    if (!slot)
+    if (due->count <= 1 || !find_trigger(api, due))
         return 0;
-    const struct job *job = jobs_find(api->jobs, due->job);
+    const struct job *job = find_job(api, due);
     const struct definition_trigger *trigger = &jobs_definition(api->jobs, job)->triggers[due->key.trigger];
     return trigger->kind == DEFINITION_EVERY ? trigger->period_ms : 0;
 }
@@ -74,11 +74,8 @@ static uint64_t step_ms(const struct api *api, const struct history_due *due)
 // What the trigger says, where the schedule is still the one it was.
 static void tell_trigger(const struct api *api, const struct history_due *due, char text[TRIGGER_TEXT_SIZE])
 {
-    const struct job *job = jobs_find(api->jobs, due->job);
-    const struct definition *definition =
-        job && job->row && job->life == due->life && job->schedule_version == due->key.schedule_version
-            ? jobs_definition(api->jobs, job)
-            : NULL;
+    const struct job *job = find_job(api, due);
+    const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
     text[0] = 0;
     if (definition && due->key.trigger < definition->trigger_count)
         trigger_text_print(&definition->triggers[due->key.trigger], text);
@@ -96,11 +93,8 @@ static const char *open_reason(const struct history_run *run)
 // As the job is defined now: jitter is no part of a schedule.
 static uint64_t jitter_ms(const struct api *api, const struct history_due *due)
 {
-    const struct job *job = jobs_find(api->jobs, due->job);
-    bool is_of_schedule = job && job->row && job->life == due->life && due->key.due_ms &&
-                          job->schedule_version == due->key.schedule_version;
-    return is_of_schedule
-               ? (uint64_t)(start_time_first_ms(api->jobs, job, &due->key, due->key.due_ms) - due->key.due_ms)
+    const struct job *job = due->key.due_ms ? find_job(api, due) : NULL;
+    return job ? (uint64_t)(start_time_first_ms(api->jobs, job, &due->key, due->key.due_ms) - due->key.due_ms)
                : 0;
 }
 
@@ -172,8 +166,7 @@ static void reply_duplicates(struct api *api, const struct answer *answer, const
         if (run->status < LEDGER_TIMEOUT && !run->is_live)
             continue;
         struct history_due alone = *due;
-        struct history_run copy = *run;
-        alone.runs = &copy;
+        alone.runs = &due->runs[i];
         alone.run_count = 1;
         char trigger[TRIGGER_TEXT_SIZE];
         struct control_run row = api_run_row(api, &alone, trigger);
@@ -249,8 +242,7 @@ void api_wait(struct api *api, uint64_t client, const struct control_request *re
     }
     struct answer *answer = answer_new(api->answers, client, request);
     answer->cause = cause;
-    struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .job = "", .cause = cause, .limit = 1};
-    ask_fleet(api->intake, answer, &query);
+    api_look_again(api, answer);
 }
 
 enum {
@@ -279,9 +271,8 @@ void api_wait_done(struct api *api, struct answer *answer)
     history_sort(&answer->gather);
     struct history_due *due = answer->gather.count ? &answer->gather.items[0] : NULL;
     if (is_given_up(api, answer, due)) {
-        answer_last(api->answers, answer->client, 1,
-                    "no node took it up in the time it was given; `katydid members` shows who is away");
-        answer_end(api->answers, answer);
+        answer_close(api->answers, answer, 1,
+                     "no node took it up in the time it was given; `katydid members` shows who is away");
         return;
     }
     if (!due || history_status(due) == LEDGER_OPEN || is_tried_again(due)) {
@@ -293,8 +284,7 @@ void api_wait_done(struct api *api, struct answer *answer)
     char trigger[TRIGGER_TEXT_SIZE];
     struct control_run row = api_run_row(api, due, trigger);
     reply_row(api, answer, &row);
-    answer_last(api->answers, answer->client, row.status == LEDGER_OK ? 0 : 1, "%s", "");
-    answer_end(api->answers, answer);
+    answer_close(api->answers, answer, row.status == LEDGER_OK ? 0 : 1, "%s", "");
 }
 
 void api_look_again(struct api *api, struct answer *answer)

@@ -1,8 +1,10 @@
 #include "node/core/api/api.h"
 
+#include "crdt/authority_log.h"
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "crdt/directory_record.h"
+#include "crdt/record_queue.h"
 #include "crdt/table.h"
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
@@ -14,13 +16,18 @@
 #include "proto/control.h"
 #include "proto/ids.h"
 
-static void reply(struct api *api, uint64_t client, const struct record_id *id, struct bytes envelope)
+static void reply_record(struct api *api, uint64_t client, struct bytes envelope)
+{
+    struct control_reply reply = {.kind = CONTROL_REPLY_RECORD, .is.record = envelope};
+    answer_reply(api->answers, client, &reply);
+}
+
+static void reply_with_id(struct api *api, uint64_t client, const struct record_id *id, struct bytes envelope)
 {
     struct buffer record = {0};
     buffer_add(&record, id->hash.b, sizeof id->hash.b);
     buffer_add(&record, envelope.data, envelope.size);
-    struct control_reply reply = {.kind = CONTROL_REPLY_RECORD, .is.record = buffer_view(&record)};
-    answer_reply(api->answers, client, &reply);
+    reply_record(api, client, buffer_view(&record));
     buffer_deinit(&record);
 }
 
@@ -31,7 +38,7 @@ static void reply_jobs(struct api *api, uint64_t client, const struct node_id *s
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));) {
             const struct node_id by = table_record_signer(record);
             if (record->is_live && node_id_equal(&by, signer))
-                reply(api, client, &record->id, table_record_bytes(record));
+                reply_with_id(api, client, &record->id, table_record_bytes(record));
         }
 }
 
@@ -43,9 +50,9 @@ static void reply_nodes(struct api *api, uint64_t client, const struct node_id *
             const struct directory_record *invite = record->invite;
             bool is_invited = invite && node_id_equal(&invite->signer, signer);
             if (is_invited)
-                reply(api, client, &invite->id, directory_record_bytes(invite));
+                reply_with_id(api, client, &invite->id, directory_record_bytes(invite));
             if (is_invited || node_id_equal(&record->signer, signer))
-                reply(api, client, &record->id, directory_record_bytes(record));
+                reply_with_id(api, client, &record->id, directory_record_bytes(record));
         }
 }
 
@@ -64,10 +71,24 @@ void api_signed(struct api *api, uint64_t client, const struct control_request *
 void api_invites(struct api *api, uint64_t client, const struct control_request *request)
 {
     (void)request;
-    for (const struct directory_record *invite = NULL; (invite = door_guests_next_open(api->net, invite));) {
-        struct control_reply reply = {.kind = CONTROL_REPLY_RECORD,
-                                      .is.record = directory_record_bytes(invite)};
-        answer_reply(api->answers, client, &reply);
-    }
+    for (const struct directory_record *invite = NULL; (invite = door_guests_next_open(api->net, invite));)
+        reply_record(api, client, directory_record_bytes(invite));
+    answer_last(api->answers, client, 0, "%s", "");
+}
+
+void api_authority(struct api *api, uint64_t client, const struct control_request *request)
+{
+    if (request->from_number == 0)
+        reply_record(api, client, buffer_view(&api->self->authority.genesis_envelope));
+    for (size_t i = authority_log_index_of(&api->self->authority, request->from_number);
+         i < api->self->authority.entry_count; i++)
+        reply_record(api, client, buffer_view(&api->self->authority.entries[i]->envelope));
+    struct record_queue proof = {0};
+    struct record_id id;
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        directory_prove(&api->self->directory, &node->id, &proof);
+    while (record_queue_take(&proof, &id))
+        reply_record(api, client, directory_record_bytes(directory_find_record(&api->self->directory, &id)));
+    record_queue_deinit(&proof);
     answer_last(api->answers, client, 0, "%s", "");
 }

@@ -47,7 +47,6 @@ void api_status(struct api *api, uint64_t client, const struct control_request *
 
 void api_status_done(struct api *api, struct answer *answer)
 {
-    uint64_t client = answer->client;
     struct problems problems;
     char listen_text[LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_ROOM];
     const char *listen[LIMIT_ADDRESS_COUNT_MAX];
@@ -93,9 +92,8 @@ void api_status_done(struct api *api, struct answer *answer)
         reply.is.status.table_digest = table_digest(&api->self->table);
     fleet_count_members(api->fleet, &reply.is.status);
     count_jobs(api, &reply.is.status);
-    answer_reply(api->answers, client, &reply);
-    answer_last(api->answers, client, problems.count ? 1 : 0, "%s", "");
-    answer_end(api->answers, answer);
+    answer_reply(api->answers, answer->client, &reply);
+    answer_close(api->answers, answer, problems.count ? 1 : 0, "%s", "");
 }
 
 void api_members(struct api *api, uint64_t client, const struct control_request *request)
@@ -126,38 +124,14 @@ void api_clock_trusted(struct api *api, struct answer *answer)
 {
     const char *name = fleet_node_name(api->fleet, &api->self->id);
     if (!clock_is_trusted(api->self))
-        answer_last(api->answers, answer->client, 1, "the clock of %s is still not trusted: %s", name,
-                    api->self->clock.reason);
+        answer_close(api->answers, answer, 1, "the clock of %s is still not trusted: %s", name,
+                     api->self->clock.reason);
     else if (api->self->clock.vouched_ms)
-        answer_last(
-            api->answers, answer->client, 0,
+        answer_close(
+            api->answers, answer, 0,
             "the clock of %s is trusted as it is; from now on only the clocks of others speak against it",
             name);
     else
-        answer_last(api->answers, answer->client, 0,
-                    "the clock of %s is judged by all that is known of it again", name);
-    answer_end(api->answers, answer);
-}
-
-static void reply_record(struct api *api, uint64_t client, struct bytes envelope)
-{
-    struct control_reply reply = {.kind = CONTROL_REPLY_RECORD, .is.record = envelope};
-    answer_reply(api->answers, client, &reply);
-}
-
-void api_authority(struct api *api, uint64_t client, const struct control_request *request)
-{
-    if (request->from_number == 0)
-        reply_record(api, client, buffer_view(&api->self->authority.genesis_envelope));
-    for (size_t i = authority_log_index_of(&api->self->authority, request->from_number);
-         i < api->self->authority.entry_count; i++)
-        reply_record(api, client, buffer_view(&api->self->authority.entries[i]->envelope));
-    struct record_queue proof = {0};
-    struct record_id id;
-    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
-        directory_prove(&api->self->directory, &node->id, &proof);
-    while (record_queue_take(&proof, &id))
-        reply_record(api, client, directory_record_bytes(directory_find_record(&api->self->directory, &id)));
-    record_queue_deinit(&proof);
-    answer_last(api->answers, client, 0, "%s", "");
+        answer_close(api->answers, answer, 0, "the clock of %s is judged by all that is known of it again",
+                     name);
 }

@@ -31,9 +31,7 @@ enum {
     ANSWER_WHY_LINE_MAX = 400,
 };
 
-static void add_line(struct answer *answer, const struct answer_line *shape, const char *format, ...)
-    PRINTF_LIKE(3, 4);
-
+PRINTF_LIKE(3, 4)
 static void add_line(struct answer *answer, const struct answer_line *shape, const char *format, ...)
 {
     if (answer->line_count >= ANSWER_WHY_LINE_MAX)
@@ -63,23 +61,25 @@ static struct occurrence_id occurrence_of(const struct history_due *due)
     return occurrence_id_of(&occurrence);
 }
 
-// The nearest due times before and after an instant.
-static void nearest(const struct job *job, int64_t at_ms, struct control_why *why)
+// The nearest due times before and after an instant. The job may be NULL.
+static struct control_why nearest(const struct job *job, int64_t at_ms)
 {
-    for (size_t i = 0; i < job->slot_count; i++) {
+    struct control_why why = {0};
+    for (size_t i = 0; job && i < job->slot_count; i++) {
         const struct due *trigger = job->slots[i].compiled;
         int64_t due_ms, back_ms = 1000;
         if (!trigger)
             continue;
-        why->is_due |= due_is(trigger, at_ms);
-        if (due_next(trigger, at_ms, &due_ms) && (!why->after_ms || due_ms < why->after_ms))
-            why->after_ms = due_ms;
+        why.is_due |= due_is(trigger, at_ms);
+        if (due_next(trigger, at_ms, &due_ms) && (!why.after_ms || due_ms < why.after_ms))
+            why.after_ms = due_ms;
         while (back_ms < LIMIT_PERIOD_MS_MAX &&
                due_count_between(trigger, at_ms - back_ms, at_ms - 1, UINT32_MAX, &due_ms) == 0)
             back_ms *= 4;
         if (back_ms < LIMIT_PERIOD_MS_MAX)
-            why->before_ms = MAX_OF(why->before_ms, due_ms);
+            why.before_ms = MAX_OF(why.before_ms, due_ms);
     }
+    return why;
 }
 
 static void query_story(struct api *api, struct answer *answer)
@@ -107,9 +107,7 @@ static bool is_named(int64_t at_ms, int64_t due_ms)
 
 static int64_t meant_ms(const struct job *job, int64_t at_ms)
 {
-    struct control_why why = {0};
-    if (job && at_ms)
-        nearest(job, at_ms, &why);
+    const struct control_why why = nearest(at_ms ? job : NULL, at_ms);
     return !why.is_due && is_named(at_ms, why.after_ms) ? why.after_ms : at_ms;
 }
 
@@ -192,11 +190,9 @@ static void tell_due(struct api *api, struct answer *answer, const struct histor
     tell_copies(api, answer, due);
 }
 
-static int by_time(const struct answer_line *a, const struct answer_line *b)
+static bool is_later(const struct answer_line *a, const struct answer_line *b)
 {
-    if (a->at_ms != b->at_ms)
-        return a->at_ms < b->at_ms ? -1 : 1;
-    return (a->stamp > b->stamp) - (a->stamp < b->stamp);
+    return a->at_ms != b->at_ms ? a->at_ms > b->at_ms : a->stamp > b->stamp;
 }
 
 static void sort_lines(struct answer *answer)
@@ -204,7 +200,7 @@ static void sort_lines(struct answer *answer)
     for (size_t i = 1; i < answer->line_count; i++) {
         struct answer_line line = answer->lines[i];
         size_t at = i;
-        for (; at > 0 && by_time(&answer->lines[at - 1], &line) > 0; at--)
+        for (; at > 0 && is_later(&answer->lines[at - 1], &line); at--)
             answer->lines[at] = answer->lines[at - 1];
         answer->lines[at] = line;
     }
@@ -249,14 +245,10 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
     struct control_why *why = &reply.is.why;
     char blackout[BLACKOUT_TEXT_ROOM] = "";
     char because[sizeof job->stall->reason + 64], trigger[TRIGGER_TEXT_SIZE];
-    *why = (struct control_why){.job = answer->job,
-                                .due_ms = answer->at_ms,
-                                .reason = "",
-                                .owner = "",
-                                .node = "",
-                                .trigger_text = ""};
-    if (job)
-        nearest(job, answer->at_ms, why);
+    *why = nearest(job, answer->at_ms);
+    why->job = answer->job;
+    why->due_ms = answer->at_ms;
+    why->owner = why->node = why->trigger_text = "";
     if (due) {
         struct control_run row = api_run_row(api, due, trigger);
         why->is_due = true;
@@ -325,16 +317,6 @@ static void reply_lines(struct api *api, struct answer *answer, const struct his
     }
 }
 
-// Does the schedule, as it is now, have this very due time?
-static bool is_due_at(const struct api *api, const struct answer *answer)
-{
-    const struct job *job = jobs_find(api->jobs, answer->job);
-    struct control_why why = {0};
-    if (job)
-        nearest(job, answer->at_ms, &why);
-    return why.is_due;
-}
-
 // The due time asked about, or the stretch it lies in, or the first that came in the time named; without
 // one, the newest that has come.
 static const struct history_due *choose(const struct api *api, const struct answer *answer)
@@ -352,7 +334,10 @@ static const struct history_due *choose(const struct api *api, const struct answ
         if (answer->at_ms && (is_unsaid || (due->count == 1 && is_named(answer->at_ms, time_ms))))
             meant = due;
     }
-    return stretch || !meant || is_due_at(api, answer) ? stretch : meant;
+    if (stretch || !meant)
+        return stretch;
+    // Nothing else is meant where the schedule, as it is now, has this very due time.
+    return nearest(jobs_find(api->jobs, answer->job), answer->at_ms).is_due ? NULL : meant;
 }
 
 // The newest due time that has come, whether or not anything is written about it.
@@ -360,10 +345,8 @@ static int64_t newest_ms(const struct api *api, const struct answer *answer, con
 {
     const struct job *job = jobs_find(api->jobs, answer->job);
     int64_t told_ms = due ? MAX_OF(due->last_due_ms, history_time_ms(due)) : 0;
-    struct control_why why = {0};
     const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
-    if (definition)
-        nearest(job, api->self->wall_ms + 1, &why);
+    const struct control_why why = nearest(definition ? job : NULL, api->self->wall_ms + 1);
     if (why.before_ms > told_ms && why.before_ms > stamp_wall_ms(job->since))
         return why.before_ms;
     return due ? history_time_ms(due) : api->self->wall_ms;
@@ -386,9 +369,8 @@ void api_why_done(struct api *api, struct answer *answer)
         query_story(api, answer);
         return;
     }
-    for (size_t i = 0; i < answer->gather.count; i++)
-        if (&answer->gather.items[i] == due)
-            tell_due(api, answer, &answer->gather.items[i]);
+    if (due)
+        tell_due(api, answer, due);
     reply_why(api, answer, due);
     reply_lines(api, answer, due);
     answer_finish(api->answers, answer, 0);

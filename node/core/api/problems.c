@@ -44,10 +44,13 @@ static void add_line(struct problems *problems, const char *text)
     problems->list[problems->count++] = line;
 }
 
-static void add_problem(struct found *found, const char *text)
+PRINTF_LIKE(2, 3)
+static void add_problem(struct found *found, const char *format, ...)
 {
     static const uint8_t key[16]; // who makes two texts alike only hides one of them in a number
     struct problems *problems = found->problems;
+    char text[PROBLEMS_TEXT_ROOM];
+    FORMAT_TEXT(text, format);
     for (size_t i = 0; i < problems->count; i++)
         if (strcmp(problems->list[i], text) == 0)
             return; // jobs may share one
@@ -83,15 +86,13 @@ static void add_rest(struct found *found)
 static void compare_zone_data(const struct api *api, struct found *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
-    char text[256];
     for (size_t i = 0; api->self->zones.version[0] && i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
         if (members_is_self(members, node) || !members_is_live(node) || !node->zone_data[0] ||
             strcmp(node->zone_data, api->self->zones.version) == 0)
             continue;
-        snprintf(text, sizeof text, "time zone data differs from that of node %.63s: %s here, %s there",
-                 fleet_node_name(api->fleet, &node->id), api->self->zones.version, node->zone_data);
-        add_problem(found, text);
+        add_problem(found, "time zone data differs from that of node %.63s: %s here, %s there",
+                    fleet_node_name(api->fleet, &node->id), api->self->zones.version, node->zone_data);
     }
 }
 
@@ -106,25 +107,20 @@ static void compare_names(const struct api *api, struct found *found)
 {
     const struct directory_node **nodes = NULL;
     size_t count = 0, capacity = 0;
-    char text[256], one[2 * NODE_ID_SIZE + 1], other[2 * NODE_ID_SIZE + 1];
-    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
-        if (!fleet_is_counted(api->fleet, &node->id))
-            continue;
-        *APPEND(nodes, count, capacity) = node;
-    }
+    char id[2 * NODE_ID_SIZE + 1];
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        if (fleet_is_counted(api->fleet, &node->id))
+            *APPEND(nodes, count, capacity) = node;
     if (count)
         qsort(nodes, count, sizeof(const struct directory_node *), compare_name);
     for (size_t i = 1; i < count; i++) {
         if (strcmp(nodes[i - 1]->name, nodes[i]->name) != 0)
             continue;
-        hex_encode(nodes[i - 1]->id.b, NODE_ID_SIZE, one);
-        hex_encode(nodes[i]->id.b, NODE_ID_SIZE, other);
-        snprintf(text, sizeof text,
-                 "two nodes are called %.63s: jobs pinned to that name run on the one that came later; "
-                 "`katydid expel "
-                 "%.8s` takes the other out",
-                 nodes[i]->name, nodes[i - 1]->has_lost_name ? one : other);
-        add_problem(found, text);
+        hex_encode(nodes[nodes[i - 1]->has_lost_name ? i - 1 : i]->id.b, NODE_ID_SIZE, id);
+        add_problem(found,
+                    "two nodes are called %.63s: jobs pinned to that name run on the one that came later; "
+                    "`katydid expel %.8s` takes the other out",
+                    nodes[i]->name, id);
     }
     free(nodes);
 }
@@ -132,16 +128,16 @@ static void compare_names(const struct api *api, struct found *found)
 static void find_copies(const struct api *api, struct found *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
-    char text[PROBLEMS_TEXT_ROOM], address[ADDRESS_TEXT_ROOM];
+    char address[ADDRESS_TEXT_ROOM];
     for (size_t i = 0; i < members->count; i++) {
         if (!members->nodes[i]->copy.ip_size || !members_is_live(members->nodes[i]))
             continue;
         address_print(&members->nodes[i]->copy, address);
-        snprintf(text, sizeof text,
-                 "node %.63s lives twice: the copy at %s stands aside; `katydid join --anew -` there, with a "
-                 "token of `katydid invite`, makes it a machine of its own",
-                 fleet_node_name(api->fleet, &members->nodes[i]->id), address);
-        add_problem(found, text);
+        add_problem(
+            found,
+            "node %.63s lives twice: the copy at %s stands aside; `katydid join --anew -` there, with a "
+            "token of `katydid invite`, makes it a machine of its own",
+            fleet_node_name(api->fleet, &members->nodes[i]->id), address);
     }
 }
 
@@ -151,17 +147,16 @@ static void find_ending(const struct api *api, const struct authority_log_operat
 {
     int64_t left_ms = operator_->grants[operator_->grant_count - 1].not_after_ms - api->self->wall_ms;
     size_t jobs = 0;
-    char text[PROBLEMS_TEXT_ROOM];
     if (left_ms < 0 || left_ms > PROBLEMS_TERM_MS)
         return;
     for (size_t k = 0; k < api->jobs->count; k++)
         jobs += api->jobs->items[k]->row && node_id_equal(&api->jobs->items[k]->signer, &operator_->id);
-    snprintf(text, sizeof text,
-             "%zu job%s of operator %.63s end with their term, in %lld h: `katydid key grant %.63s --expires "
-             "TIME`",
-             jobs, jobs == 1 ? "" : "s", operator_->name, (long long)(left_ms / 3600000), operator_->name);
     if (jobs)
-        add_problem(found, text);
+        add_problem(
+            found,
+            "%zu job%s of operator %.63s end with their term, in %lld h: `katydid key grant %.63s --expires "
+            "TIME`",
+            jobs, jobs == 1 ? "" : "s", operator_->name, (long long)(left_ms / 3600000), operator_->name);
 }
 
 // No node can tell a record that was dated back from one that was long on its way. So an ended key is said
@@ -171,21 +166,19 @@ static void find_terms(const struct api *api, struct found *found)
     const struct authority_log *log = &api->self->authority;
     for (size_t i = 0; i < log->operator_count; i++) {
         const struct authority_log_operator *operator_ = &log->operators[i];
-        char text[PROBLEMS_TEXT_ROOM] = "";
         if (operator_->is_revoked)
             continue;
         if (clock_is_sure(api->self) && permission_is_postdated(log, &operator_->id, api->self->wall_ms))
-            snprintf(text, sizeof text,
-                     "the term of operator %.63s was granted under a clock far ahead and does not hold: "
-                     "`katydid key grant %.63s --expires TIME`",
-                     operator_->name, operator_->name);
+            add_problem(found,
+                        "the term of operator %.63s was granted under a clock far ahead and does not hold: "
+                        "`katydid key grant %.63s --expires TIME`",
+                        operator_->name, operator_->name);
         else if (permission_has_ended(log, &operator_->id, api->self->wall_ms))
-            snprintf(text, sizeof text,
-                     "the term of operator %.63s has ended: `katydid key revoke %.63s --adopt` closes it, so "
-                     "that nothing can be dated back into it; `key grant` renews it",
-                     operator_->name, operator_->name);
-        if (text[0])
-            add_problem(found, text);
+            add_problem(
+                found,
+                "the term of operator %.63s has ended: `katydid key revoke %.63s --adopt` closes it, so "
+                "that nothing can be dated back into it; `key grant` renews it",
+                operator_->name, operator_->name);
         find_ending(api, operator_, found);
     }
 }
@@ -193,7 +186,7 @@ static void find_terms(const struct api *api, struct found *found)
 // Nothing else matters to a node that is out.
 static bool is_out(const struct api *api, struct found *found)
 {
-    char text[PROBLEMS_TEXT_ROOM], address[ADDRESS_TEXT_ROOM];
+    char address[ADDRESS_TEXT_ROOM];
     if (api->self->is_expelled)
         add_problem(
             found,
@@ -201,11 +194,11 @@ static bool is_out(const struct api *api, struct found *found)
             "invite` on a member, `katydid join --anew -` here");
     else if (api->fleet->twin.is_aside) {
         address_print(&api->fleet->twin.address, address);
-        snprintf(text, sizeof text,
-                 "this is a copy of node %.63s, which lives at %s: it stands aside and starts nothing; for a "
-                 "place of its own: `katydid invite` on a member, `katydid join --anew -` here",
-                 fleet_node_name(api->fleet, &api->self->id), address);
-        add_problem(found, text);
+        add_problem(
+            found,
+            "this is a copy of node %.63s, which lives at %s: it stands aside and starts nothing; for a "
+            "place of its own: `katydid invite` on a member, `katydid join --anew -` here",
+            fleet_node_name(api->fleet, &api->self->id), address);
     }
     return fleet_is_out(api->fleet);
 }
@@ -214,7 +207,7 @@ static bool is_out(const struct api *api, struct found *found)
 static void find_dead(const struct api *api, struct found *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
-    char text[256], span[DURATION_TEXT_SIZE];
+    char span[DURATION_TEXT_SIZE];
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
         if (fleet_state_of(api->fleet, &node->id) != FLEET_DEAD)
@@ -222,10 +215,9 @@ static void find_dead(const struct api *api, struct found *found)
         const char *name = fleet_node_name(api->fleet, &node->id);
         duration_print((api->self->now_ms - MAX_OF(node->heard_ms, api->self->booted_ms)) / 1000 * 1000,
                        span);
-        snprintf(text, sizeof text,
-                 "node %.63s has not answered for %s; if it is gone for good, `katydid expel %.63s`", name,
-                 span, name);
-        add_problem(found, text);
+        add_problem(found,
+                    "node %.63s has not answered for %s; if it is gone for good, `katydid expel %.63s`", name,
+                    span, name);
     }
 }
 
@@ -245,34 +237,29 @@ static const char *unfit_text(const struct members_node *node)
 static void find_unfit(const struct api *api, struct found *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
-    char text[256];
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
         bool is_here = !members_is_self(members, node) && members_is_live(node) && node->record.size;
         const char *reason = is_here ? unfit_text(node) : NULL;
-        if (!reason)
-            continue;
-        snprintf(text, sizeof text, "node %.63s cannot see to all jobs: %s; `katydid status` there",
-                 fleet_node_name(api->fleet, &node->id), reason);
-        add_problem(found, text);
+        if (reason)
+            add_problem(found, "node %.63s cannot see to all jobs: %s; `katydid status` there",
+                        fleet_node_name(api->fleet, &node->id), reason);
     }
 }
 
 // Who is here and answers no take holds up its jobs for as long: there is no time-out but death.
 static void find_silent(const struct api *api, struct found *found)
 {
-    char text[256];
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
         for (size_t k = 0; job->tenure.role == TENURE_TAKING && k < job->asked_count; k++) {
             const char *name = fleet_node_name(api->fleet, &job->asked[k].id);
             if (job->asked[k].answered || job->asked[k].tries < TAKEOVER_SILENT_TRIES)
                 continue;
-            snprintf(text, sizeof text,
-                     "node %.63s does not say what it knows of jobs, so they wait: restart its agent, or "
-                     "`katydid expel %.63s`",
-                     name, name);
-            add_problem(found, text);
+            add_problem(found,
+                        "node %.63s does not say what it knows of jobs, so they wait: restart its agent, or "
+                        "`katydid expel %.63s`",
+                        name, name);
         }
     }
 }
@@ -280,7 +267,6 @@ static void find_silent(const struct api *api, struct found *found)
 // Jobs whose last due time ended badly, as whoever sees to them says.
 static void find_failures(const struct api *api, uint64_t asked_ms, struct found *found)
 {
-    char text[256];
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
         bool is_told = job->told_ms >= asked_ms && jobs_went_wrong(&job->told);
@@ -288,16 +274,15 @@ static void find_failures(const struct api *api, uint64_t asked_ms, struct found
         if (!job->row || job->is_paused || jobs_complaint(api->jobs, job) || !(is_told || is_own))
             continue;
         const char *name = name_short_job(job->name);
-        snprintf(text, sizeof text, "job %.100s: %s; `katydid why %.100s`", name,
-                 ledger_status_text(is_own ? job->last.status : job->told.status), name);
-        add_problem(found, text);
+        add_problem(found, "job %.100s: %s; `katydid why %.100s`", name,
+                    ledger_status_text(is_own ? job->last.status : job->told.status), name);
     }
 }
 
 // Jobs that stand still. Whatever does not name the next command itself is a matter of the definition.
 static void find_complaints(const struct api *api, uint64_t asked_ms, struct found *found)
 {
-    char text[PROBLEMS_TEXT_ROOM], reason[180];
+    char reason[180];
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
         const char *problem = jobs_complaint(api->jobs, job), *name = name_short_job(job->name);
@@ -308,18 +293,16 @@ static void find_complaints(const struct api *api, uint64_t asked_ms, struct fou
         snprintf(reason, sizeof reason, "%s%s", is_told ? "another node says: " : "", problem);
         name_trim(reason);
         if (problem == jobs_zone_problem(api->jobs, job))
-            snprintf(text, sizeof text, "%s", problem);
+            add_problem(found, "%s", problem);
         else if (strchr(problem, '`'))
-            snprintf(text, sizeof text, "job %s: %s", name, reason);
+            add_problem(found, "job %s: %s", name, reason);
         else
-            snprintf(text, sizeof text, "job %s: %s; `katydid edit %s`", name, reason, name);
-        add_problem(found, text);
+            add_problem(found, "job %s: %s; `katydid edit %s`", name, reason, name);
     }
 }
 
 static void find_own(const struct api *api, struct found *found)
 {
-    char text[256];
     if (api->self->storage == EVENT_STORAGE_FULL)
         add_problem(found, "the disk is full: no new definitions are taken; free some space below the node's "
                            "directory");
@@ -329,15 +312,11 @@ static void find_own(const struct api *api, struct found *found)
     if (api->self->is_ready && !api->self->slots)
         add_problem(found, "nothing starts here, for the runner cannot note it: check the disk below the "
                            "node's directory, then restart the agent");
-    if (!clock_is_trusted(api->self)) {
-        snprintf(text, sizeof text, "the clock is not trusted: %.120s; set it, or `katydid clock trust`",
-                 api->self->clock.reason);
-        add_problem(found, text);
-    }
-    if (api->self->confined == MEMBER_CONFINED_NO) {
-        snprintf(text, sizeof text, "the network process is not confined: %.200s", api->self->confined_text);
-        add_problem(found, text);
-    }
+    if (!clock_is_trusted(api->self))
+        add_problem(found, "the clock is not trusted: %.120s; set it, or `katydid clock trust`",
+                    api->self->clock.reason);
+    if (api->self->confined == MEMBER_CONFINED_NO)
+        add_problem(found, "the network process is not confined: %.200s", api->self->confined_text);
     if (discovery_needs_person(api->net))
         add_problem(found,
                     "no other node answers this one: see to its network; if the others have moved, say where "

@@ -10,6 +10,7 @@
 #include "proto/arena.h"
 #include "proto/bytes.h"
 #include "proto/ids.h"
+#include "proto/limits.h"
 #include "proto/message.h"
 
 #include <string.h>
@@ -67,6 +68,15 @@ static void take_story(const struct telling *telling, const struct message_story
     api_row(telling->api, telling->query, &row, telling->from);
 }
 
+static void take_live(struct api *api, uint64_t query, const struct run_id *run, int64_t started_ms)
+{
+    struct answer *answer = answer_find(api->answers, query);
+    if (!answer || answer->live_count == LIMIT_RUNNING_COUNT_MAX)
+        return;
+    answer->live = base_resize(answer->live, answer->live_count + 1, sizeof *answer->live);
+    answer->live[answer->live_count++] = (struct answer_live_run){*run, started_ms};
+}
+
 // Of members that it knows this node judges for itself.
 static void take_away(struct api *api, uint64_t query, const struct node_id *id)
 {
@@ -90,7 +100,7 @@ bool told_received(struct api *api, const struct node_id *from, struct bytes bod
         for (size_t i = 0; i < told.story_count; i++)
             take_story(&telling, &told.stories[i]);
         for (size_t i = 0; i < told.live_count; i++)
-            api_live(api, told.number, &told.live[i], told.live_started_ms[i]);
+            take_live(api, told.number, &told.live[i], told.live_started_ms[i]);
         for (size_t i = 0; i < told.latest_count; i++)
             api_latest(api, told.number, &told.latest[i]);
         for (size_t i = 0; i < told.away_count; i++)

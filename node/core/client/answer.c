@@ -1,13 +1,16 @@
 #include "node/core/client/answer.h"
 
+#include "node/core/event.h"
 #include "node/core/ledger/history.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "proto/bytes.h"
 #include "proto/control.h"
 #include "proto/ids.h"
+#include "proto/ledger.h"
 #include "proto/limits.h"
 #include "proto/name.h"
+#include "proto/sorted.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,7 +44,6 @@ void answers_deinit(struct answers *answers)
 
 struct answer *answer_new(struct answers *answers, uint64_t client, const struct control_request *request)
 {
-    GROW(answers->items, answers->count + 1, answers->capacity);
     struct answer *answer = base_alloc(1, sizeof *answer);
     answer->client = client;
     answer->kind = request->kind;
@@ -53,7 +55,7 @@ struct answer *answer_new(struct answers *answers, uint64_t client, const struct
     answer->duplicates = request->duplicates;
     answer->follow = request->follow;
     answer->local = request->local;
-    answers->items[answers->count++] = answer;
+    *APPEND(answers->items, answers->count, answers->capacity) = answer;
     return answer;
 }
 
@@ -96,6 +98,15 @@ void answer_last(struct answers *answers, uint64_t client, uint32_t exit_status,
     answer_reply(answers, client, &reply);
 }
 
+void answer_close(struct answers *answers, struct answer *answer, uint32_t exit_status, const char *format,
+                  ...)
+{
+    char text[LIMIT_TEXT_SIZE_MAX];
+    FORMAT_TEXT(text, format);
+    answer_last(answers, answer->client, exit_status, "%s", text);
+    answer_end(answers, answer);
+}
+
 void answer_client_gone(struct answers *answers, uint64_t client)
 {
     for (size_t i = answers->count; i-- > 0;)
@@ -111,7 +122,7 @@ bool answer_is_leaving(const struct answers *answers)
     return false;
 }
 
-struct answer *answer_find(struct answers *answers, uint64_t query)
+struct answer *answer_find(const struct answers *answers, uint64_t query)
 {
     for (size_t i = 0; i < answers->count; i++)
         if (answers->items[i]->query == query)
@@ -131,10 +142,8 @@ void answer_unreachable(struct answer *answer, const char *name)
 
 bool answer_is_late(const struct answers *answers, uint64_t query)
 {
-    for (size_t i = 0; i < answers->count; i++)
-        if (answers->items[i]->query == query)
-            return answers->self->now_ms >= answers->items[i]->deadline_ms;
-    return true;
+    const struct answer *answer = answer_find(answers, query);
+    return !answer || answers->self->now_ms >= answer->deadline_ms;
 }
 
 void answer_finish(struct answers *answers, struct answer *answer, uint32_t exit_status)
@@ -160,5 +169,82 @@ void answer_cause_settled(struct answers *answers, const struct hash *cause)
         struct answer *answer = answers->items[i];
         if (answer->stage == ANSWER_WAITING && !answer->query && hash_equal(&answer->cause, cause))
             answer->poll_ms = answers->self->now_ms;
+    }
+}
+
+// --- logs ---
+
+static void reply_segment(struct answers *answers, struct answer *answer,
+                          const struct answer_segment *segment)
+{
+    struct control_reply reply = {.kind = CONTROL_REPLY_LOG,
+                                  .is.log = {.run = answer->run,
+                                             .offset = segment->offset,
+                                             .stream = segment->stream,
+                                             .at_ms = segment->at_ms,
+                                             .data = buffer_view(&segment->data)}};
+    answer->unread_bytes += segment->data.size;
+    answer_reply(answers, answer->client, &reply);
+}
+
+// Segments of a page come from several nodes; each index is kept once, in order.
+void answer_logs_row(struct answer *answer, const struct event_row *row)
+{
+    const struct ledger_segment *segment = &row->is.segment;
+    size_t at = answer->segment_count;
+    if (row->kind != EVENT_ROW_SEGMENT || segment->index < answer->next_segment)
+        return;
+    while (at > 0 && answer->segments[at - 1].index > segment->index)
+        at--;
+    if (at > 0 && answer->segments[at - 1].index == segment->index)
+        return;
+    struct answer_segment *kept =
+        SORTED_INSERT(answer->segments, answer->segment_count, answer->segment_capacity, at);
+    *kept = (struct answer_segment){.index = segment->index,
+                                    .offset = segment->offset,
+                                    .at_ms = segment->at_ms,
+                                    .stream = segment->stream};
+    buffer_add(&kept->data, segment->data.data, segment->data.size);
+}
+
+// No more than a page: a source that lacks some in between has told of later ones instead, and up to those
+// another source has not told all. The first page of the union is complete in any case.
+void answer_reply_page(struct answers *answers, struct answer *answer)
+{
+    for (size_t i = 0; i < answer->segment_count; i++) {
+        if (i < ANSWER_LOGS_PAGE) {
+            answer->next_segment = answer->segments[i].index + 1;
+            reply_segment(answers, answer, &answer->segments[i]);
+        }
+        buffer_deinit(&answer->segments[i].data);
+    }
+    answer->segment_count = 0;
+}
+
+void answer_log_grew(struct answers *answers, const struct ledger_segment *segments, size_t count)
+{
+    for (size_t i = 0; i < answers->count; i++) {
+        struct answer *answer = answers->items[i];
+        if (answer->stage != ANSWER_FOLLOWING || !run_id_equal(&answer->run, &segments[0].run))
+            continue;
+        answer->is_behind |= answer->unread_bytes >= ANSWER_LOGS_UNREAD_MAX;
+        for (size_t k = 0; !answer->is_behind && k < count; k++) {
+            const struct event_row row = {.kind = EVENT_ROW_SEGMENT, .is.segment = segments[k]};
+            answer_logs_row(answer, &row);
+        }
+        answer_reply_page(answers, answer);
+    }
+}
+
+void answer_run_ended(struct answers *answers, const struct run_id *run)
+{
+    for (size_t i = answers->count; i-- > 0;) {
+        struct answer *answer = answers->items[i];
+        if (answer->stage != ANSWER_FOLLOWING || !run_id_equal(&answer->run, run))
+            continue;
+        answer->follow = false; // what was not said yet is read from the disk first
+        if (answer->is_behind)
+            continue;
+        answer_close(answers, answer, 0, "%s", "");
     }
 }

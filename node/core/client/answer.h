@@ -109,8 +109,9 @@ struct answers {
 
 void answers_deinit(struct answers *answers);
 struct answer *answer_new(struct answers *answers, uint64_t client, const struct control_request *request);
-struct answer *answer_find(struct answers *answers, uint64_t query); // NULL: nobody waits for it any more
-void answer_end(struct answers *answers, struct answer *answer);     // forgets it
+struct answer *answer_find(const struct answers *answers,
+                           uint64_t query);                      // NULL: nobody waits for it any more
+void answer_end(struct answers *answers, struct answer *answer); // forgets it
 // Its answers end, but for a leave that the others were told of: that is seen through.
 void answer_client_gone(struct answers *answers, uint64_t client);
 // Somebody has asked this node to leave: whatever it took on now might go with it.
@@ -122,11 +123,13 @@ bool answer_is_late(const struct answers *answers, uint64_t query);
 
 // One reply of several.
 void answer_reply(struct answers *answers, uint64_t client, struct control_reply *reply);
-// The last reply to a client, in words ("": none). The answer, if there is one, is still to be ended.
+// The last reply to a client, in words ("": none).
 void answer_last(struct answers *answers, uint64_t client, uint32_t exit_status, const char *format, ...)
     PRINTF_LIKE(4, 5);
-// The last reply of an answer, which ends with it: names who could not be asked; exit status 5 then instead
-// of 0.
+// The same to the client of an answer, which ends with it.
+void answer_close(struct answers *answers, struct answer *answer, uint32_t exit_status, const char *format,
+                  ...) PRINTF_LIKE(4, 5);
+// Or without words: names who could not be asked; exit status 5 then instead of 0.
 void answer_finish(struct answers *answers, struct answer *answer, uint32_t exit_status);
 
 // What happens meanwhile, for those who follow or wait.
