@@ -284,7 +284,6 @@ static void runner_frame(struct core *core, const struct frame *frame)
 {
     switch (frame->kind) {
     case FRAME_HELLO:
-        core->self.runner_root = frame->is_root;
         slots_changed(core, frame->slots);
         memcpy(core->causes.happenings.boot, frame->boot, sizeof core->causes.happenings.boot);
         core->runs.needs_resume = true;

@@ -75,7 +75,7 @@ static void what_a_run_says_is_one_chain_of_both_streams(void **state)
     say(&log, 2, "three ");
     log_tick(&room->runs, &log);
     say(&log, 1, "four");
-    log_finish(&room->runs, &log);
+    log_flush(&room->runs, &log);
     read_disk(&disk);
     is_text(&disk, "one two three four");
     assert_int_equal(disk.count, 3); // two of the first second, as they came
@@ -102,7 +102,7 @@ static void of_a_flood_the_head_and_the_tail_are_kept(void **state)
     log_init(&log, &run, "main/backup", LIMIT);
     flood(&log, FLOOD);
     assert_in_range(log.waiting_bytes, 1, LIMIT);
-    log_finish(&room->runs, &log);
+    log_flush(&room->runs, &log);
     read_disk(&disk);
     assert_in_range(disk.text.size, LIMIT - 2 * LIMIT_LOG_SEGMENT_SIZE_MAX, LIMIT);
     assert_int_equal(disk.dropped, FLOOD - disk.text.size);
@@ -169,7 +169,7 @@ static void what_is_heard_twice_is_kept_once(void **state)
     say(&log, 1, "hello");
     const struct event_output again = {.run = run, .stream = 1, .data = bytes_of_text("hello you")};
     log_add(&room->runs, &log, &again);
-    log_finish(&room->runs, &log);
+    log_flush(&room->runs, &log);
     read_disk(&disk);
     is_text(&disk, "hello you");
     buffer_deinit(&disk.text);

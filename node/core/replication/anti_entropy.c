@@ -30,17 +30,15 @@ static struct anti_entropy_peer *find_peer(struct anti_entropy_page *page, const
     return NULL;
 }
 
+static bool is_under_way(const struct anti_entropy_page *page, uint64_t number)
+{
+    return page->deadline_ms && page->number == number;
+}
+
 static struct anti_entropy_peer *find_asked(struct ledger *ledger, const struct node_id *id, uint64_t number)
 {
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
-    return page->deadline_ms && page->number == number ? find_peer(page, id) : NULL;
-}
-
-static void add_peer(struct anti_entropy_page *page, const struct node_id *id)
-{
-    if (find_peer(page, id))
-        return;
-    *APPEND(page->peers, page->peer_count, page->peer_capacity) = (struct anti_entropy_peer){.id = *id};
+    return is_under_way(page, number) ? find_peer(page, id) : NULL;
 }
 
 static void add_job(struct ledger *ledger, const char *name)
@@ -60,7 +58,9 @@ static void add_job(struct ledger *ledger, const char *name)
     if (!job.keeper_count || anti_entropy_settled_has(&ledger->anti_entropy.settled, name, &job.keys))
         return;
     for (size_t i = 0; i < job.keeper_count; i++)
-        add_peer(page, &job.keepers[i]);
+        if (!find_peer(page, &job.keepers[i]))
+            *APPEND(page->peers, page->peer_count, page->peer_capacity) =
+                (struct anti_entropy_peer){.id = job.keepers[i]};
     page->jobs[page->job_count++] = job;
 }
 
@@ -206,9 +206,10 @@ static void read_names(struct ledger *ledger, struct bytes names)
     }
 }
 
-static void read_jobs(struct ledger *ledger)
+static void names_are_read(struct ledger *ledger, bool more)
 {
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
+    page->has_more = more;
     page->reading = page->job_count;
     for (size_t i = 0; i < page->job_count; i++) {
         const struct anti_entropy_look look = {
@@ -217,6 +218,7 @@ static void read_jobs(struct ledger *ledger)
             anti_entropy_query(ledger, EFFECT_QUERY_DIGESTS, page->jobs[i].name, 0, page->moment_ms);
         anti_entropy_begin(ledger, &look, &query);
     }
+    end_page_if_answered(ledger);
 }
 
 static void job_is_read(struct ledger *ledger)
@@ -344,11 +346,6 @@ static struct anti_entropy_look *find_look(struct ledger *ledger, uint64_t query
     return NULL;
 }
 
-static bool is_of_page(const struct ledger *ledger, const struct anti_entropy_look *look)
-{
-    return ledger->anti_entropy.page.deadline_ms && ledger->anti_entropy.page.number == look->number;
-}
-
 bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_row *row)
 {
     struct anti_entropy_look *look = find_look(ledger, query);
@@ -358,12 +355,12 @@ bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_
         return false;
     switch (look->mode) {
     case ANTI_ENTROPY_NAMING:
-        if (is_of_page(ledger, look))
+        if (is_under_way(page, look->number))
             read_names(ledger, row->is.list);
         break;
     case ANTI_ENTROPY_READING:
         assert(row->is.list.size == sizeof page->jobs[0].windows);
-        if (is_of_page(ledger, look))
+        if (is_under_way(page, look->number))
             memcpy(&page->jobs[look->index].windows, row->is.list.data, row->is.list.size);
         break;
     case ANTI_ENTROPY_OFFERING:
@@ -381,13 +378,6 @@ bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_
     return true;
 }
 
-static void names_are_read(struct ledger *ledger, bool more)
-{
-    ledger->anti_entropy.page.has_more = more;
-    read_jobs(ledger);
-    end_page_if_answered(ledger);
-}
-
 static void ids_are_read(struct ledger *ledger, const struct anti_entropy_look *look)
 {
     struct anti_entropy_peer *peer = find_asked(ledger, &look->peer, look->number);
@@ -401,13 +391,14 @@ static void ids_are_read(struct ledger *ledger, const struct anti_entropy_look *
 
 static void look_is_done(struct ledger *ledger, struct anti_entropy_look *look, bool more)
 {
+    const struct anti_entropy_page *page = &ledger->anti_entropy.page;
     switch (look->mode) {
     case ANTI_ENTROPY_NAMING:
-        if (is_of_page(ledger, look))
+        if (is_under_way(page, look->number))
             names_are_read(ledger, more);
         return;
     case ANTI_ENTROPY_READING:
-        if (is_of_page(ledger, look))
+        if (is_under_way(page, look->number))
             job_is_read(ledger);
         return;
     case ANTI_ENTROPY_OFFERING:

@@ -149,9 +149,9 @@ bool anti_entropy_lacked(struct ledger *ledger, const struct node_id *from, stru
 
 // --- for the files anti_entropy*.c ---
 
-// Numbers the query, asks this disk, and remembers what for. The look is valid until the next one begins.
-struct anti_entropy_look *anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_look *shape,
-                                             struct effect_query *query);
+// Numbers the query, asks this disk, and remembers what for.
+void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_look *shape,
+                        struct effect_query *query);
 // IDS or DIGESTS of what two nodes compare of a job; borrows the name. from_ms: as the other named it; 0: it
 // is for this node to say.
 struct effect_query anti_entropy_query(const struct ledger *ledger, enum effect_query_kind kind,

@@ -47,15 +47,14 @@ void anti_entropy_deinit(struct anti_entropy *anti_entropy)
     *anti_entropy = (struct anti_entropy){0};
 }
 
-struct anti_entropy_look *anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_look *shape,
-                                             struct effect_query *query)
+void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_look *shape,
+                        struct effect_query *query)
 {
     struct anti_entropy *copies = &ledger->anti_entropy;
     struct anti_entropy_look *look = APPEND(copies->looks, copies->look_count, copies->look_capacity);
     *look = *shape;
     look->query = query->query = ++ledger->self->last_query;
     outbox_query(&ledger->self->outbox, query);
-    return look;
 }
 
 // What one node has dropped already and another not yet is no difference.

@@ -23,26 +23,16 @@ static struct anti_entropy_question *find_question(struct ledger *ledger, const 
     return NULL;
 }
 
-static struct anti_entropy_question *get_question(struct ledger *ledger, const struct node_id *from)
-{
-    struct anti_entropy *copies = &ledger->anti_entropy;
-    struct anti_entropy_question *question = find_question(ledger, from);
-    if (question)
-        return question;
-    question = APPEND(copies->questions, copies->question_count, copies->question_capacity);
-    *question = (struct anti_entropy_question){.from = *from};
-    return question;
-}
-
 // While one question of a node is being answered, its next one is not: it asks again.
 static void ask_disk(struct ledger *ledger, const struct node_id *from, const struct message_compare *compare)
 {
-    struct anti_entropy_question *question = get_question(ledger, from);
-    if (question->reading)
+    struct anti_entropy *copies = &ledger->anti_entropy;
+    if (find_question(ledger, from))
         return;
-    question->compared = base_alloc(1, sizeof *question->compared);
-    question->compared->number = compare->number;
-    question->reading = compare->count;
+    struct message_compared *compared = base_alloc(1, sizeof *compared);
+    compared->number = compare->number;
+    *APPEND(copies->questions, copies->question_count, copies->question_capacity) =
+        (struct anti_entropy_question){.from = *from, .reading = compare->count, .compared = compared};
     for (size_t i = 0; i < compare->count; i++) {
         const struct message_compare_job *job = &compare->jobs[i];
         struct anti_entropy_look look = {
@@ -119,15 +109,6 @@ void anti_entropy_answer_row(struct ledger *ledger, const struct anti_entropy_lo
     compared->count += memcmp(digest, look->digest, sizeof digest) != 0;
 }
 
-static void send_compared(struct ledger *ledger, const struct node_id *to,
-                          const struct message_compared *compared)
-{
-    struct buffer body = {0};
-    message_compared_encode(compared, &body);
-    (void)links_send(ledger->net, to, MESSAGE_COMPARED, buffer_view(&body));
-    buffer_deinit(&body);
-}
-
 void anti_entropy_answer_done(struct ledger *ledger, const struct anti_entropy_look *look)
 {
     if (look->mode == ANTI_ENTROPY_CHECKING)
@@ -136,7 +117,10 @@ void anti_entropy_answer_done(struct ledger *ledger, const struct anti_entropy_l
     assert(question && question->reading > 0 && question->compared);
     if (--question->reading)
         return;
-    send_compared(ledger, &question->from, question->compared);
+    struct buffer body = {0};
+    message_compared_encode(question->compared, &body);
+    (void)links_send(ledger->net, &question->from, MESSAGE_COMPARED, buffer_view(&body));
+    buffer_deinit(&body);
     free(question->compared);
     *question = ledger->anti_entropy.questions[--ledger->anti_entropy.question_count];
 }

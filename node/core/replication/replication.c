@@ -36,14 +36,19 @@ static void remove_item(struct replication *keep, size_t at)
     memmove(&keep->items[at], &keep->items[at + 1], (--keep->count - at) * sizeof *keep->items);
 }
 
+static bool is_among(const struct node_id *holders, size_t count, const struct node_id *id)
+{
+    for (size_t i = 0; i < count; i++)
+        if (node_id_equal(&holders[i], id))
+            return true;
+    return false;
+}
+
 bool replication_add_holder(const struct ledger *ledger, const struct node_id *id,
                             struct node_id holders[REPLICATION_HOLDER_MAX], size_t *count)
 {
-    if (node_id_equal(id, &ledger->self->id))
+    if (node_id_equal(id, &ledger->self->id) || is_among(holders, *count, id))
         return true;
-    for (size_t i = 0; i < *count; i++)
-        if (node_id_equal(&holders[i], id))
-            return true;
     if (*count == REPLICATION_HOLDER_MAX)
         return false;
     holders[(*count)++] = *id;
@@ -131,10 +136,10 @@ static void add_item(struct ledger *ledger, const struct replication_item *item,
         remove_item(keep, 0);
         anti_entropy_forget(ledger);
     }
-    GROW(keep->items, keep->count + 1, keep->capacity);
-    keep->items[keep->count] = *item;
-    buffer_add(&keep->items[keep->count].envelope, envelope.data, envelope.size);
-    send_item(ledger, &keep->items[keep->count++]);
+    struct replication_item *added = APPEND(keep->items, keep->count, keep->capacity);
+    *added = *item;
+    buffer_add(&added->envelope, envelope.data, envelope.size);
+    send_item(ledger, added);
 }
 
 void replication_record(struct ledger *ledger, const struct hash *id, struct bytes envelope,
@@ -153,9 +158,9 @@ void replication_record(struct ledger *ledger, const struct hash *id, struct byt
 static bool is_waited_for(const struct replication *keep, const struct hash *id, const struct node_id *holder)
 {
     for (size_t i = keep->count; i-- > 0;)
-        for (size_t k = 0; hash_equal(&keep->items[i].id, id) && k < keep->items[i].holder_count; k++)
-            if (node_id_equal(&keep->items[i].holders[k], holder))
-                return true;
+        if (hash_equal(&keep->items[i].id, id) &&
+            is_among(keep->items[i].holders, keep->items[i].holder_count, holder))
+            return true;
     return false;
 }
 
@@ -196,10 +201,7 @@ void replication_connected(struct ledger *ledger, const struct node_id *node)
     for (size_t i = 0; i < ledger->replication.count; i++) {
         struct replication_item *item = &ledger->replication.items[i];
         struct bytes envelope = buffer_view(&item->envelope);
-        bool is_wanted = !item->holder_count;
-        for (size_t k = 0; k < item->holder_count; k++)
-            is_wanted |= node_id_equal(&item->holders[k], node);
-        if (is_wanted)
+        if (!item->holder_count || is_among(item->holders, item->holder_count, node))
             (void)replication_send(ledger, node, &envelope, 1);
     }
 }

@@ -162,7 +162,7 @@ static void write_record(struct runs *runs, struct log *log, const struct ledger
     buffer_deinit(&body);
 }
 
-static void flush(struct runs *runs, struct log *log)
+void log_flush(struct runs *runs, struct log *log)
 {
     assert(!log->query); // where it goes on is known
     log->flushed_ms = runs->self->now_ms;
@@ -222,9 +222,7 @@ static struct bytes hear(struct log *log, const struct event_output *output)
 
 void log_add(struct runs *runs, struct log *log, const struct event_output *output)
 {
-    struct bytes data = {0};
-    if (output->data.size)
-        data = hear(log, output);
+    struct bytes data = output->data.size ? hear(log, output) : (struct bytes){0};
     while (data.size) {
         struct log_part *part = part_for(runs, log, output->stream);
         size_t taken = MIN_OF(data.size, sizeof part->data - part->size);
@@ -234,7 +232,7 @@ void log_add(struct runs *runs, struct log *log, const struct event_output *outp
         log->waiting_bytes += taken;
         data = bytes_of(data.data + taken, data.size - taken);
         if (part->size == sizeof part->data && log_is_waiting(log))
-            flush(runs, log); // soon, for it fills the pipes until it is durable
+            log_flush(runs, log); // soon, for it fills the pipes until it is durable
         while (log->first != log->final && log->written_bytes + log->waiting_bytes > log->limit_bytes)
             drop_first(log);
     }
@@ -248,27 +246,21 @@ bool log_is_waiting(const struct log *log)
 void log_tick(struct runs *runs, struct log *log)
 {
     if (log_is_waiting(log))
-        flush(runs, log);
-}
-
-static void find_kept(const struct runs *runs, const struct log *log, uint64_t kept[2])
-{
-    bool waits_in_memory = !fits(log) && log->written_bytes >= head_bytes(log);
-    const uint64_t *until = log->told;
-    bool is_known = !log->query; // what is on disk
-    if (is_known && (waits_in_memory || runs->self->storage == EVENT_STORAGE_FAILED))
-        until = log->heard;
-    else if (is_known && log->ticket <= runs->self->settled_ticket)
-        until = log->flushed;
-    memcpy(kept, until, sizeof log->told);
+        log_flush(runs, log);
 }
 
 static uint64_t count_kept(const struct runs *runs, const struct log *log, uint64_t kept[2])
 {
+    bool waits_in_memory = !fits(log) && log->written_bytes >= head_bytes(log);
+    bool is_known = !log->query; // what is on disk
+    const uint64_t *until = log->told;
     uint64_t count = 0;
-    find_kept(runs, log, kept);
+    if (is_known && (waits_in_memory || runs->self->storage == EVENT_STORAGE_FAILED))
+        until = log->heard;
+    else if (is_known && log->ticket <= runs->self->settled_ticket)
+        until = log->flushed;
     for (size_t i = 0; i < COUNT_OF(log->told); i++) {
-        kept[i] = MAX_OF(kept[i], log->told[i]);
+        kept[i] = MAX_OF(until[i], log->told[i]);
         count += kept[i] - log->told[i];
     }
     return count;
@@ -287,9 +279,4 @@ void log_release(struct runs *runs, struct log *log, uint64_t least_bytes)
         return;
     memcpy(log->told, frame.taken, sizeof log->told);
     outbox_frame(&runs->self->outbox, &frame);
-}
-
-void log_finish(struct runs *runs, struct log *log)
-{
-    flush(runs, log);
 }

@@ -57,9 +57,9 @@ void log_resume_row(struct log *log, const struct ledger_segment *segment);
 void log_resume_done(struct runs *runs, struct log *log, bool more);
 
 void log_add(struct runs *runs, struct log *log, const struct event_output *output);
-void log_tick(struct runs *runs, struct log *log);   // now and then while something waits
-bool log_is_waiting(const struct log *log);          // something would be written by log_tick
-void log_finish(struct runs *runs, struct log *log); // the run is over: all that is kept goes to disk
+void log_tick(struct runs *runs, struct log *log);  // now and then while something waits
+bool log_is_waiting(const struct log *log);         // something would be written by log_tick
+void log_flush(struct runs *runs, struct log *log); // all that waits goes to disk, as at the end of a run
 // Tells the runner what need not stay in the pipes, if it is at least so many bytes more than it knows of.
 void log_release(struct runs *runs, struct log *log, uint64_t least_bytes);
 bool log_has_kept(const struct runs *runs, const struct log *log); // there is something to tell it

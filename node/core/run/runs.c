@@ -38,18 +38,15 @@ static int compare(const void *element, const void *id)
     return id_compare(&(*run)->id, id, sizeof(struct run_id));
 }
 
-static size_t position(const struct runs *runs, const struct run_id *id, bool *ret_found)
+static bool find(const struct runs *runs, const struct run_id *id, size_t *ret_at)
 {
-    size_t at;
-    *ret_found = sorted_find(SORTED(runs->items, runs->count, compare), id, &at);
-    return at;
+    return sorted_find(SORTED(runs->items, runs->count, compare), id, ret_at);
 }
 
 struct run *runs_find(const struct runs *runs, const struct run_id *id)
 {
-    bool found;
-    size_t at = position(runs, id, &found);
-    return found ? runs->items[at] : NULL;
+    size_t at;
+    return find(runs, id, &at) ? runs->items[at] : NULL;
 }
 
 static int compare_end(const void *element, const void *id)
@@ -71,8 +68,8 @@ bool runs_has(const struct runs *runs, const struct run_id *id)
 
 struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job)
 {
-    bool found;
-    size_t at = position(runs, id, &found);
+    size_t at;
+    bool found = find(runs, id, &at);
     assert(!found);
     struct run **place = SORTED_INSERT(runs->items, runs->count, runs->capacity, at);
     struct run *run = base_alloc(1, sizeof *run);
@@ -88,11 +85,10 @@ struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job
 
 void runs_remove(struct runs *runs, struct run *run)
 {
-    bool found;
-    size_t at = position(runs, &run->id, &found);
+    size_t at;
+    bool found = find(runs, &run->id, &at);
     assert(found);
-    memmove(&runs->items[at], &runs->items[at + 1], (runs->count - at - 1) * sizeof(struct run *));
-    runs->count--;
+    memmove(&runs->items[at], &runs->items[at + 1], (--runs->count - at) * sizeof(struct run *));
     run_free(run);
 }
 

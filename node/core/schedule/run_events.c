@@ -91,7 +91,7 @@ static void finish(struct schedule *schedule, struct run *run)
     enum ledger_status status = ended->kind == FRAME_DENIED ? LEDGER_DENIED : ended->status;
     if (run->is_cancelled && status != LEDGER_OK && status != LEDGER_DENIED)
         status = LEDGER_CANCELLED;
-    log_finish(schedule->runs, &run->log);
+    log_flush(schedule->runs, &run->log);
     struct job *job = jobs_find(schedule->jobs, run->job);
     if (job && job->life != run->life)
         job = NULL;

@@ -37,7 +37,6 @@ struct self {
     char version[NAME_ROOM];
     bool drained;
     bool is_expelled; // and told so
-    bool runner_root; // the runner can switch users
     uint16_t slots;   // runs that may go on here at once, says the runner; 0: it cannot start any
 
     bool is_booted, is_loaded;

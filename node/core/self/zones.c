@@ -25,16 +25,11 @@ struct zones_item *zones_find_item(const struct zones *zones, const char *name)
     return NULL;
 }
 
-static struct zones_item *ask(struct self *self, const char *name)
+static void want(struct self *self, const char *name)
 {
-    struct zones *zones = &self->zones;
-    struct zones_item *item = APPEND(zones->items, zones->count, zones->capacity);
-    *item = (struct zones_item){0};
-    snprintf(item->name, sizeof item->name, "%s", name);
     struct frame frame = {.kind = FRAME_ZONE_WANT};
     snprintf(frame.name, sizeof frame.name, "%s", name);
     outbox_frame(&self->outbox, &frame);
-    return item;
 }
 
 const struct zone *zones_find(struct self *self, const char *name, const char **ret_problem)
@@ -47,8 +42,12 @@ const struct zone *zones_find(struct self *self, const char *name, const char **
         return NULL;
     }
     struct zones_item *item = zones_find_item(&self->zones, name);
-    if (!item)
-        item = ask(self, name);
+    if (!item) {
+        item = APPEND(self->zones.items, self->zones.count, self->zones.capacity);
+        *item = (struct zones_item){0};
+        snprintf(item->name, sizeof item->name, "%s", name);
+        want(self, name);
+    }
     *ret_problem = item->problem;
     return item->zone;
 }
@@ -61,7 +60,5 @@ const char *zones_problem(const struct zones *zones, const char *name)
 
 void zones_want_version(struct self *self)
 {
-    struct frame frame = {.kind = FRAME_ZONE_WANT};
-    snprintf(frame.name, sizeof frame.name, "%s", FRAME_ZONE_VERSION);
-    outbox_frame(&self->outbox, &frame);
+    want(self, FRAME_ZONE_VERSION);
 }
