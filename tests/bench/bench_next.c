@@ -14,7 +14,6 @@
 #include "node/core/calendar/calendar.h"
 #include "node/core/calendar/trigger.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/trigger_rules.h"
 #include "node/core/calendar/zone.h"
 #include "proto/limits.h"
 

@@ -13,7 +13,6 @@
 
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/trigger_rules.h"
 #include "node/core/calendar/zone.h"
 #include "tests/unit/support_zone.h"
 

@@ -8,10 +8,10 @@
 #include "node/core/calendar/text/dst_note.h"
 #include "node/core/calendar/text/explain.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/trigger_rules.h"
 #include "node/core/calendar/zone.h"
 #include "proto/limits.h"
 #include "proto/name.h"
+#include "tests/calendar/is_due.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/rule_zone.h"
 

@@ -1,8 +1,8 @@
 // fuzz_zone.c - any bytes as a zone file: an outcome, or a zone in which every instant leads back to itself.
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/trigger_rules.h"
 #include "node/core/calendar/zone.h"
+#include "tests/calendar/is_due.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_instant(const struct zone *zone, int64_t unix_s)

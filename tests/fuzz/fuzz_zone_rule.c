@@ -7,9 +7,9 @@
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/text/dst_note.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/trigger_rules.h"
 #include "node/core/calendar/zone.h"
 #include "node/core/calendar/zone_rule.h"
+#include "tests/calendar/is_due.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/rule_zone.h"
 

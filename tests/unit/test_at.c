@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "proto/limits.h"
+#include "tests/calendar/is_due.h"
 
 static void instants_are_sorted_and_each_comes_once(void **state)
 {

@@ -2,7 +2,6 @@
 #include "node/core/calendar/calendar.h"
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/trigger_rules.h"
 #include "node/core/calendar/zone.h"
 
 #include <setjmp.h>
@@ -14,6 +13,7 @@
 #include <cmocka.h>
 
 #include "proto/limits.h"
+#include "tests/calendar/is_due.h"
 #include "tests/unit/support_zone.h"
 
 static const struct trigger_rules defaults = {0};

@@ -3,7 +3,6 @@
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/shorthand.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/trigger_rules.h"
 #include "node/core/calendar/zone.h"
 
 #include <setjmp.h>

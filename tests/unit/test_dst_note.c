@@ -3,7 +3,6 @@
 #include "node/core/calendar/text/dst_note.h"
 #include "node/core/calendar/trigger.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/trigger_rules.h"
 #include "node/core/calendar/zone.h"
 
 #include <setjmp.h>

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "proto/limits.h"
+#include "tests/calendar/is_due.h"
 
 static struct every every_of(uint64_t period_ms, int64_t anchor_ms)
 {

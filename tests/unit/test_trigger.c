@@ -1,7 +1,6 @@
 // test_trigger.c - one front door for all kinds: next, is due, period, counting.
 #include "node/core/calendar/trigger.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/trigger_rules.h"
 #include "node/core/calendar/zone.h"
 
 #include <setjmp.h>

@@ -51,12 +51,6 @@ bool at_next(const struct at *at, int64_t after_ms, int64_t *ret_due_ms)
     return true;
 }
 
-bool at_is_due(const struct at *at, int64_t due_ms)
-{
-    size_t count = count_until(at, due_ms);
-    return count > 0 && at->instants_ms[count - 1] == due_ms;
-}
-
 uint64_t at_count(const struct at *at, int64_t after_ms, int64_t until_ms)
 {
     if (until_ms <= after_ms)

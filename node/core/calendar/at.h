@@ -19,7 +19,6 @@ void at_deinit(struct at *at);
 
 // The first instant strictly after `after_ms`; false: none.
 bool at_next(const struct at *at, int64_t after_ms, int64_t *ret_due_ms);
-bool at_is_due(const struct at *at, int64_t due_ms);
 // How many instants lie in (after_ms, until_ms].
 uint64_t at_count(const struct at *at, int64_t after_ms, int64_t until_ms);
 

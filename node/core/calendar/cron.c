@@ -191,13 +191,6 @@ bool cron_next(const struct cron *cron, const struct zone *zone, struct trigger_
     return false;
 }
 
-bool cron_is_due(const struct cron *cron, const struct zone *zone, struct trigger_rules rules, int64_t due_ms)
-{
-    int64_t next_ms;
-    return due_ms >= 0 && due_ms <= LIMIT_WALL_MS_MAX && cron_next(cron, zone, rules, due_ms - 1, &next_ms) &&
-           next_ms == due_ms;
-}
-
 bool cron_is_moved(const struct cron *cron, const struct zone *zone, struct trigger_rules rules,
                    int64_t due_ms, int64_t *ret_local_s)
 {

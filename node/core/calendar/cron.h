@@ -19,8 +19,13 @@
 
 #include "node/core/calendar/cron_days.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/trigger_rules.h"
 #include "node/core/calendar/zone.h"
+
+// What a job wants when its zone's clock jumps. All zero are the defaults above.
+struct trigger_rules {
+    bool skip_in_gap;      // gap: skip (false: run-after)
+    bool twice_in_overlap; // overlap: twice (false: once)
+};
 
 // A set of values per field: bit n stands for the value n.
 struct cron {
@@ -40,8 +45,6 @@ bool cron_parse(const char *text, const char *job_name, struct cron *ret,
 // The first due time strictly after `after_ms`; false: none before LIMIT_WALL_MS_MAX.
 bool cron_next(const struct cron *cron, const struct zone *zone, struct trigger_rules rules, int64_t after_ms,
                int64_t *ret_due_ms);
-bool cron_is_due(const struct cron *cron, const struct zone *zone, struct trigger_rules rules,
-                 int64_t due_ms);
 // Does this due time stand for a local time that the clock jumped over, and not also for the one it shows
 // then? ret_local_s: which, the first if there were several.
 bool cron_is_moved(const struct cron *cron, const struct zone *zone, struct trigger_rules rules,

@@ -1,5 +1,6 @@
 #include "node/core/calendar/cron_field.h"
 
+#include "node/core/calendar/ascii.h"
 #include "proto/ids.h"
 
 enum {
@@ -41,24 +42,9 @@ struct reading {
     struct trigger_error *error;
 };
 
-static char upper(char c)
-{
-    return c >= 'a' && c <= 'z' ? (char)(c - 'a' + 'A') : c;
-}
-
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
-static bool is_letter(char c)
-{
-    return upper(c) >= 'A' && upper(c) <= 'Z';
-}
-
 static char peek(const struct reading *reading)
 {
-    return reading->at < reading->end ? upper(reading->text[reading->at]) : 0;
+    return reading->at < reading->end ? ascii_upper(reading->text[reading->at]) : 0;
 }
 
 static bool take(struct reading *reading, char wanted)
@@ -72,7 +58,7 @@ static bool take(struct reading *reading, char wanted)
 static size_t letters_end(const struct reading *reading)
 {
     size_t end = reading->at;
-    while (end < reading->end && is_letter(reading->text[end]))
+    while (end < reading->end && ascii_is_letter(reading->text[end]))
         end++;
     return end;
 }
@@ -97,9 +83,9 @@ static bool refuse_next(const struct reading *reading)
 static bool read_number(struct reading *reading, int32_t *ret)
 {
     int32_t value = 0;
-    if (!is_digit(peek(reading)))
+    if (!ascii_is_digit(peek(reading)))
         return refuse_next(reading);
-    for (; is_digit(peek(reading)); reading->at++)
+    for (; ascii_is_digit(peek(reading)); reading->at++)
         value = MIN_OF(value * 10 + (peek(reading) - '0'), NUMBER_MAX);
     *ret = value;
     return true;
@@ -111,7 +97,8 @@ static int32_t find_name(const struct reading *reading)
     const char *given = reading->text + reading->at;
     const char *names = reading->rules->names;
     for (int32_t i = 0; names && i < reading->rules->count; i++, names += NAME_LENGTH)
-        if (upper(given[0]) == names[0] && upper(given[1]) == names[1] && upper(given[2]) == names[2])
+        if (ascii_upper(given[0]) == names[0] && ascii_upper(given[1]) == names[1] &&
+            ascii_upper(given[2]) == names[2])
             return i;
     return -1;
 }
@@ -122,7 +109,7 @@ static bool read_name(struct reading *reading, int32_t *ret)
     if (end - start < NAME_LENGTH)
         return refuse_next(reading);
     bool has_l = reading->kind == CRON_FIELD_WEEKDAY && end - start == NAME_LENGTH + 1 &&
-                 upper(reading->text[end - 1]) == 'L'; // FRIL
+                 ascii_upper(reading->text[end - 1]) == 'L'; // FRIL
     int32_t name = end - start == NAME_LENGTH || has_l ? find_name(reading) : -1;
     if (name < 0)
         return refuse(reading, start, end,
@@ -136,7 +123,7 @@ static bool read_value(struct reading *reading, int32_t *ret)
 {
     size_t start = reading->at;
     int32_t value;
-    if (is_letter(peek(reading)))
+    if (ascii_is_letter(peek(reading)))
         return read_name(reading, ret);
     if (!read_number(reading, &value))
         return false;
@@ -151,7 +138,7 @@ static bool read_extra(struct reading *reading, const char *what, int32_t most, 
 {
     size_t start = reading->at;
     int32_t value;
-    if (!is_digit(peek(reading)))
+    if (!ascii_is_digit(peek(reading)))
         return trigger_error_set(reading->error, start + 1, "%s: %s is missing; allowed are 1-%d",
                                  reading->rules->name, what, (int)most);
     if (!read_number(reading, &value))
@@ -192,32 +179,27 @@ static uint64_t bits_of(const struct rules *rules, int32_t first, int32_t count,
 static uint64_t spread_of(const struct reading *reading, int32_t choices)
 {
     struct hasher hasher;
-    uint64_t value = 0;
+    struct reader reader;
     hasher_start(&hasher, "katydid-spread-1");
     hasher_add_text(&hasher, reading->job_name);
     hasher_add_u64(&hasher, (uint64_t)reading->kind);
     struct hash hash = hasher_finish(&hasher);
-    for (size_t i = 0; i < sizeof value; i++)
-        value |= (uint64_t)hash.b[i] << 8 * i;
-    return value % (uint64_t)choices;
+    reader_init(&reader, bytes_of(hash.b, sizeof hash.b));
+    return reader_u64(&reader) % (uint64_t)choices;
 }
 
-static bool read_brackets(struct reading *reading, int32_t *ret_first, int32_t *ret_last)
+static bool read_brackets(struct reading *reading, int32_t *first, int32_t *last)
 {
-    int32_t first, last;
-    if (!read_value(reading, &first))
+    if (!read_value(reading, first))
         return false;
     if (!take(reading, '-'))
         return trigger_error_set(reading->error, reading->at + 1,
                                  "%s: a range belongs into the brackets, as in H(%d-%d)",
                                  reading->rules->name, (int)reading->rules->low, (int)reading->rules->last);
-    if (!read_value(reading, &last))
+    if (!read_value(reading, last))
         return false;
-    if (!take(reading, ')'))
-        return trigger_error_set(reading->error, reading->at + 1, "%s: a ) is missing", reading->rules->name);
-    *ret_first = first;
-    *ret_last = last;
-    return true;
+    return take(reading, ')') ||
+           trigger_error_set(reading->error, reading->at + 1, "%s: a ) is missing", reading->rules->name);
 }
 
 // Behind the H.
@@ -333,7 +315,7 @@ static bool has_extension(const struct cron_field *field)
 // What stands behind a complete item.
 static bool refuse_rest(const struct reading *reading, const struct cron_field *field)
 {
-    char before = upper(reading->text[reading->at - 1]), next = peek(reading);
+    char before = ascii_upper(reading->text[reading->at - 1]), next = peek(reading);
     bool is_joint = next == '-' || next == '/';
     if (is_joint && before == 'H')
         return refuse(reading, reading->at - 1, reading->at + 1,

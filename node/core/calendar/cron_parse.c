@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "node/core/calendar/ascii.h"
 #include "node/core/calendar/cron_field.h"
 #include "proto/limits.h"
 
@@ -9,29 +10,19 @@ enum {
     QUOTE_SIZE_MAX = 20,
 };
 
-static char upper(char c)
-{
-    return c >= 'a' && c <= 'z' ? (char)(c - 'a' + 'A') : c;
-}
-
-static bool is_blank(char c)
-{
-    return c == ' ' || c == '\t';
-}
-
 // Cuts the text at blanks. One more than a cron expression has tells that there are too many.
 static size_t split(const char *text, struct cron_field_text *spans)
 {
     size_t count = 0;
     size_t at = 0;
     while (count <= CRON_FIELD_COUNT) {
-        while (is_blank(text[at]))
+        while (ascii_is_blank(text[at]))
             at++;
         if (!text[at])
             break;
         spans[count].text = text;
         spans[count].start = at;
-        while (text[at] && !is_blank(text[at]))
+        while (text[at] && !ascii_is_blank(text[at]))
             at++;
         spans[count++].end = at;
     }
@@ -113,18 +104,9 @@ static bool parse_fields(const char *text, const char *job_name, struct cron *re
     return true;
 }
 
-// Does the text begin with the (upper-case) word, in any case?
-static bool begins_with(const char *text, const char *word)
-{
-    size_t i = 0;
-    while (word[i] && upper(text[i]) == word[i])
-        i++;
-    return !word[i];
-}
-
 static bool is_word(const char *text, size_t size, const char *word)
 {
-    return size == strlen(word) && begins_with(text, word);
+    return size == strlen(word) && ascii_begins_with(text, word);
 }
 
 static bool parse_name(const char *text, size_t start, struct cron *ret, struct trigger_error *ret_error)
@@ -136,16 +118,16 @@ static bool parse_name(const char *text, size_t start, struct cron *ret, struct 
     };
     const char *name = text + start;
     size_t size = strlen(name);
-    while (size && is_blank(name[size - 1]))
+    while (size && ascii_is_blank(name[size - 1]))
         size--;
     for (size_t i = 0; i < COUNT_OF(names); i++)
         if (is_word(name, size, names[i][0]))
             return parse_fields(names[i][1], "", ret, ret_error);
-    if (begins_with(name, "@EVERY") || is_word(name, size, "@REBOOT"))
+    if (ascii_begins_with(name, "@EVERY") || is_word(name, size, "@REBOOT"))
         return trigger_error_set(ret_error, start + 1,
                                  "'%.*s' is not a time of the calendar but a trigger of another kind (%s)",
                                  trigger_error_quoted(name, size, QUOTE_SIZE_MAX), name,
-                                 begins_with(name, "@EVERY") ? "every" : "boot");
+                                 ascii_begins_with(name, "@EVERY") ? "every" : "boot");
     return trigger_error_set(ret_error, start + 1,
                              "'%.*s' is not known; allowed are @yearly @annually @monthly @weekly @daily "
                              "@midnight @hourly, and @every DUR and @reboot as triggers of their own",
@@ -159,9 +141,9 @@ bool cron_parse(const char *text, const char *job_name, struct cron *ret, struct
                                  "too long: a cron expression has at most %d characters",
                                  LIMIT_CRON_SIZE_MAX);
     size_t start = 0;
-    while (is_blank(text[start]))
+    while (ascii_is_blank(text[start]))
         start++;
-    if (begins_with(text + start, "TZ=") || begins_with(text + start, "CRON_TZ="))
+    if (ascii_begins_with(text + start, "TZ=") || ascii_begins_with(text + start, "CRON_TZ="))
         return trigger_error_set(ret_error, start + 1,
                                  "a time zone does not belong into the expression; give it as --zone "
                                  "(zone: in a job file)");

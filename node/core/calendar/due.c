@@ -22,20 +22,7 @@ struct due {
 
 bool due_has_calendar(const struct definition_trigger *trigger)
 {
-    switch (trigger->kind) {
-    case DEFINITION_CRON:
-    case DEFINITION_AT:
-        return true;
-    case DEFINITION_EVERY:
-        return !trigger->from_end;
-    case DEFINITION_EVENT:
-    case DEFINITION_AFTER:
-    case DEFINITION_BOOT:
-    case DEFINITION_MEMBER:
-    case DEFINITION_FILE:
-        return false;
-    }
-    return false;
+    return due_needs_clock(trigger) || (trigger->kind == DEFINITION_EVERY && !trigger->from_end);
 }
 
 size_t due_count_calendars(const struct definition *definition)
@@ -67,12 +54,6 @@ bool due_needs_zone(const struct definition *definition)
     return needs;
 }
 
-static struct trigger_rules rules_of(const struct definition *definition)
-{
-    return (struct trigger_rules){.skip_in_gap = definition->gap == DEFINITION_GAP_SKIP,
-                                  .twice_in_overlap = definition->overlap == DEFINITION_OVERLAP_TWICE};
-}
-
 static int compile(const struct definition *definition, const struct definition_trigger *trigger,
                    const struct zone *zone, struct trigger **ret, struct trigger_error *ret_error)
 {
@@ -85,7 +66,9 @@ static int compile(const struct definition *definition, const struct definition_
                                           .anchor_ms = trigger->anchor_ms,
                                           .instants_ms = trigger->instants_ms,
                                           .instant_count = trigger->instant_count};
-    return trigger_compile(&source, zone, rules_of(definition), ret, ret_error) ? DUE_REFUSED : 0;
+    const struct trigger_rules rules = {.skip_in_gap = definition->gap == DEFINITION_GAP_SKIP,
+                                        .twice_in_overlap = definition->overlap == DEFINITION_OVERLAP_TWICE};
+    return trigger_compile(&source, zone, rules, ret, ret_error) ? DUE_REFUSED : 0;
 }
 
 static int open_blackouts(const struct definition *definition, const struct zone *zone, struct due *due,
@@ -234,7 +217,8 @@ static bool last_start_ms(const struct blackout *blackout, int64_t at_ms, int64_
     return true;
 }
 
-bool due_is_blacked_out(const struct due *due, int64_t at_ms, int64_t *ret_end_ms)
+// Of the blackouts that hold the instant: where the first began, and where the last ends.
+static bool find_blackouts(const struct due *due, int64_t at_ms, int64_t *ret_start_ms, int64_t *ret_end_ms)
 {
     bool is_found = false;
     for (size_t i = 0; i < due->blackout_count; i++) {
@@ -242,23 +226,23 @@ bool due_is_blacked_out(const struct due *due, int64_t at_ms, int64_t *ret_end_m
         if (!last_start_ms(&due->blackouts[i], at_ms, &start_ms))
             continue;
         int64_t end_ms = start_ms + due->blackouts[i].length_ms;
+        *ret_start_ms = is_found ? MIN_OF(*ret_start_ms, start_ms) : start_ms;
         *ret_end_ms = is_found ? MAX_OF(*ret_end_ms, end_ms) : end_ms;
         is_found = true;
     }
     return is_found;
 }
 
+bool due_is_blacked_out(const struct due *due, int64_t at_ms, int64_t *ret_end_ms)
+{
+    int64_t start_ms;
+    return find_blackouts(due, at_ms, &start_ms, ret_end_ms);
+}
+
 bool due_blackout_start(const struct due *due, int64_t at_ms, int64_t *ret_start_ms)
 {
-    bool is_found = false;
-    for (size_t i = 0; i < due->blackout_count; i++) {
-        int64_t start_ms;
-        if (!last_start_ms(&due->blackouts[i], at_ms, &start_ms))
-            continue;
-        *ret_start_ms = is_found ? MIN_OF(*ret_start_ms, start_ms) : start_ms;
-        is_found = true;
-    }
-    return is_found;
+    int64_t end_ms;
+    return find_blackouts(due, at_ms, ret_start_ms, &end_ms);
 }
 
 bool due_next_blackout(const struct due *due, int64_t after_ms, int64_t *ret_start_ms)

@@ -21,7 +21,7 @@ enum due_outcome {
 struct due; // opaque
 
 // `zone` is borrowed and has to outlive it, `definition` only this call. 0 or an enum due_outcome; the
-// error is filled with DUE_REFUSED. `since_ms`: the schedule yields only later due times. Free with due_free.
+// error is filled with DUE_REFUSED. Free with due_free.
 int due_open(const struct definition *definition, size_t trigger, const struct zone *zone, struct due **ret,
              struct trigger_error *ret_error) WARN_UNUSED;
 void due_free(struct due *due); // NULL is fine

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/core/calendar/ascii.h"
 #include "proto/limits.h"
 
 struct unit {
@@ -22,15 +23,10 @@ static const struct unit units[] = {
 
 #define UNITS_TEXT "allowed are numbers with w d h m s ms, such as 90s, 2h30m, 250ms"
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
 static size_t letters_at(const char *text)
 {
     size_t size = 0;
-    while ((text[size] >= 'a' && text[size] <= 'z') || (text[size] >= 'A' && text[size] <= 'Z'))
+    while (ascii_is_letter(text[size]))
         size++;
     return size;
 }
@@ -39,7 +35,7 @@ static bool read_number(const char *text, size_t *at, uint64_t *ret, struct trig
 {
     size_t start = *at;
     uint64_t value = 0;
-    for (; is_digit(text[*at]); ++*at)
+    for (; ascii_is_digit(text[*at]); ++*at)
         value = MIN_OF(value * 10 + (uint64_t)(text[*at] - '0'), (uint64_t)LIMIT_PERIOD_MS_MAX + 1);
     if (*at == start)
         return trigger_error_set(ret_error, start + 1, "%s; " UNITS_TEXT,

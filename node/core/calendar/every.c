@@ -34,12 +34,6 @@ bool every_next(const struct every *every, int64_t after_ms, int64_t *ret_due_ms
     return true;
 }
 
-bool every_is_due(const struct every *every, int64_t due_ms)
-{
-    return due_ms >= 0 && due_ms <= LIMIT_WALL_MS_MAX &&
-           calendar_floor_modulo(due_ms, every->period_ms) == every->phase_ms;
-}
-
 uint64_t every_count(const struct every *every, int64_t after_ms, int64_t until_ms)
 {
     if (until_ms <= after_ms)

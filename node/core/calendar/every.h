@@ -19,7 +19,6 @@ bool every_init(uint64_t period_ms, int64_t anchor_ms, struct every *ret,
 
 // The first due time strictly after `after_ms`; false: none before LIMIT_WALL_MS_MAX.
 bool every_next(const struct every *every, int64_t after_ms, int64_t *ret_due_ms);
-bool every_is_due(const struct every *every, int64_t due_ms);
 // How many due times lie in (after_ms, until_ms].
 uint64_t every_count(const struct every *every, int64_t after_ms, int64_t until_ms);
 

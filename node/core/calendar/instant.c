@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/core/calendar/ascii.h"
 #include "node/core/calendar/calendar.h"
 #include "proto/limits.h"
 
@@ -18,11 +19,6 @@ struct reading {
     size_t at;
     struct trigger_error *error;
 };
-
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
 
 static bool take(struct reading *reading, char wanted)
 {
@@ -45,7 +41,7 @@ static bool read_number(struct reading *reading, size_t digits, int32_t low, int
     size_t start = reading->at;
     int32_t value = 0;
     for (size_t i = 0; i < digits; i++) {
-        if (!is_digit(reading->text[reading->at]))
+        if (!ascii_is_digit(reading->text[reading->at]))
             return trigger_error_set(reading->error, reading->at + 1, "a digit belongs here; " FORM_TEXT);
         value = value * 10 + (reading->text[reading->at++] - '0');
     }
@@ -72,7 +68,7 @@ static bool read_fraction(struct reading *reading, int32_t *ret_ms)
 {
     int32_t ms = 0;
     size_t digits = 0;
-    for (; is_digit(reading->text[reading->at]); digits++, reading->at++)
+    for (; ascii_is_digit(reading->text[reading->at]); digits++, reading->at++)
         if (digits < 3)
             ms = ms * 10 + (reading->text[reading->at] - '0');
     if (digits < 1 || digits > 3)

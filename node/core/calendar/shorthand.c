@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "node/core/calendar/ascii.h"
 #include "node/core/calendar/duration.h"
 #include "node/core/calendar/every.h"
 #include "proto/limits.h"
@@ -12,28 +13,21 @@ struct span {
     size_t end;
 };
 
-static bool is_blank(char c)
-{
-    return c == ' ' || c == '\t';
-}
-
 static struct span trim(const char *text, size_t from)
 {
     struct span span = {from, from + strlen(text + from)};
-    while (is_blank(text[span.start]))
+    while (ascii_is_blank(text[span.start]))
         span.start++;
-    while (span.end > span.start && is_blank(text[span.end - 1]))
+    while (span.end > span.start && ascii_is_blank(text[span.end - 1]))
         span.end--;
     return span;
 }
 
-// How long the (lower-case) word is if the text begins with it, in any case, and it ends there; else 0.
+// How long the (upper-case) word is if the text begins with it, in any case, and it ends there; else 0.
 static size_t word_size(const char *text, const char *word)
 {
-    size_t i = 0;
-    while (word[i] && (text[i] == word[i] || (word[i] >= 'a' && text[i] == word[i] - 'a' + 'A')))
-        i++;
-    return !word[i] && (!text[i] || is_blank(text[i])) ? i : 0;
+    size_t size = strlen(word);
+    return ascii_begins_with(text, word) && (!text[size] || ascii_is_blank(text[size])) ? size : 0;
 }
 
 static bool read_period(const char *text, size_t from, uint64_t *ret_ms, struct trigger_error *ret_error)
@@ -58,7 +52,7 @@ static bool read_period(const char *text, size_t from, uint64_t *ret_ms, struct 
 int shorthand_read(const char *text, uint64_t *ret_period_ms, struct trigger_error *ret_error)
 {
     struct span span = trim(text, 0);
-    size_t size = word_size(text + span.start, "@reboot");
+    size_t size = word_size(text + span.start, "@REBOOT");
     if (size && span.start + size < span.end) {
         (void)trigger_error_set(ret_error, trim(text, span.start + size).start + 1,
                                 "nothing belongs behind @reboot");
@@ -66,7 +60,7 @@ int shorthand_read(const char *text, uint64_t *ret_period_ms, struct trigger_err
     }
     if (size)
         return SHORTHAND_BOOT;
-    size = word_size(text + span.start, "@every");
+    size = word_size(text + span.start, "@EVERY");
     if (!size)
         return 0;
     return read_period(text, span.start + size, ret_period_ms, ret_error) ? SHORTHAND_EVERY

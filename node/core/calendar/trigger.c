@@ -35,15 +35,10 @@ static bool compile(const struct trigger_source *source, struct trigger *trigger
     return false;
 }
 
-static bool is_known(enum trigger_kind kind)
-{
-    return kind == TRIGGER_CRON || kind == TRIGGER_EVERY || kind == TRIGGER_AT;
-}
-
 int trigger_compile(const struct trigger_source *source, const struct zone *zone, struct trigger_rules rules,
                     struct trigger **ret, struct trigger_error *ret_error)
 {
-    if (!is_known(source->kind)) {
+    if (source->kind < TRIGGER_CRON || source->kind > TRIGGER_AT) {
         (void)trigger_error_set(ret_error, 0, "a trigger of kind %u is not known to this version",
                                 (unsigned)source->kind);
         return TRIGGER_UNKNOWN_KIND;
@@ -77,15 +72,8 @@ bool trigger_next(const struct trigger *trigger, int64_t after_ms, int64_t *ret_
 
 bool trigger_is_due(const struct trigger *trigger, int64_t due_ms)
 {
-    switch (trigger->kind) {
-    case TRIGGER_CRON:
-        return cron_is_due(&trigger->cron, trigger->zone, trigger->rules, due_ms);
-    case TRIGGER_EVERY:
-        return every_is_due(&trigger->every, due_ms);
-    case TRIGGER_AT:
-        return at_is_due(&trigger->at, due_ms);
-    }
-    return false;
+    int64_t next_ms;
+    return due_ms >= 0 && trigger_next(trigger, due_ms - 1, &next_ms) && next_ms == due_ms;
 }
 
 int64_t trigger_period_ms(const struct trigger *trigger, int64_t around_ms)

@@ -6,9 +6,9 @@
 #ifndef NODE_CORE_CALENDAR_TRIGGER_H
 #define NODE_CORE_CALENDAR_TRIGGER_H
 
+#include "node/core/calendar/cron.h"
 #include "node/core/calendar/text/dst_note.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/trigger_rules.h"
 #include "node/core/calendar/zone.h"
 
 enum trigger_kind { // the numbers of enum definition_trigger_kind

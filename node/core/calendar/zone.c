@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/core/calendar/ascii.h"
 #include "node/core/calendar/calendar.h"
 #include "node/core/calendar/zone_rule.h"
 #include "proto/limits.h"
@@ -94,8 +95,7 @@ static bool abbreviation_read(struct bytes names, size_t at, char *ret)
         ret[size] = c;
         if (!c)
             return true;
-        if (!((c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '+' ||
-              c == '-'))
+        if (!ascii_is_digit(c) && !ascii_is_letter(c) && c != '+' && c != '-')
             return false;
     }
     return false;

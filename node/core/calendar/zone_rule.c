@@ -2,43 +2,30 @@
 
 #include <string.h>
 
+#include "node/core/calendar/ascii.h"
 #include "node/core/calendar/calendar.h"
 
-// What is left of the text. Running off its end reads zeroes, which no rule accepts.
-struct cursor {
-    struct bytes rest;
-};
-
-static char cursor_peek(const struct cursor *cursor)
+// A cursor is what is left of the text. Running off its end reads zeroes, which no rule accepts.
+static char cursor_peek(const struct bytes *cursor)
 {
-    return cursor->rest.size ? (char)cursor->rest.data[0] : 0;
+    return cursor->size ? (char)cursor->data[0] : 0;
 }
 
-static bool cursor_take(struct cursor *cursor, char wanted)
+static bool cursor_take(struct bytes *cursor, char wanted)
 {
-    if (!cursor->rest.size || cursor_peek(cursor) != wanted)
+    if (!cursor->size || cursor_peek(cursor) != wanted)
         return false;
-    cursor->rest.data++;
-    cursor->rest.size--;
+    cursor->data++;
+    cursor->size--;
     return true;
 }
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
-static bool is_letter(char c)
-{
-    return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z');
-}
-
-static bool cursor_number(struct cursor *cursor, int32_t most, int32_t *ret)
+static bool cursor_number(struct bytes *cursor, int32_t most, int32_t *ret)
 {
     int32_t value = 0;
-    if (!is_digit(cursor_peek(cursor)))
+    if (!ascii_is_digit(cursor_peek(cursor)))
         return false;
-    while (is_digit(cursor_peek(cursor))) {
+    while (ascii_is_digit(cursor_peek(cursor))) {
         value = value * 10 + (cursor_peek(cursor) - '0');
         if (value > most)
             return false;
@@ -49,7 +36,7 @@ static bool cursor_number(struct cursor *cursor, int32_t most, int32_t *ret)
 }
 
 // [+-]h[hh][:mm[:ss]]
-static bool cursor_time(struct cursor *cursor, int32_t hours_most, int32_t *ret)
+static bool cursor_time(struct bytes *cursor, int32_t hours_most, int32_t *ret)
 {
     bool negative = cursor_take(cursor, '-');
     int32_t hours = 0, minutes = 0, seconds = 0;
@@ -69,14 +56,14 @@ static bool cursor_time(struct cursor *cursor, int32_t hours_most, int32_t *ret)
 }
 
 // Three letters or more, or anything of letters, digits and signs between < and >.
-static bool cursor_name(struct cursor *cursor, char *ret)
+static bool cursor_name(struct bytes *cursor, char *ret)
 {
     bool quoted = cursor_take(cursor, '<');
     size_t size = 0;
     char name[ZONE_ABBREVIATION_SIZE] = {0};
     for (;;) {
         char c = cursor_peek(cursor);
-        bool fits = is_letter(c) || (quoted && (is_digit(c) || c == '+' || c == '-'));
+        bool fits = ascii_is_letter(c) || (quoted && (ascii_is_digit(c) || c == '+' || c == '-'));
         if (!fits)
             break;
         if (size + 1 >= sizeof name)
@@ -90,7 +77,7 @@ static bool cursor_name(struct cursor *cursor, char *ret)
     return true;
 }
 
-static bool cursor_day(struct cursor *cursor, struct zone_rule_date *date)
+static bool cursor_day(struct bytes *cursor, struct zone_rule_date *date)
 {
     if (cursor_take(cursor, 'J')) {
         date->form = ZONE_RULE_JULIAN;
@@ -106,7 +93,7 @@ static bool cursor_day(struct cursor *cursor, struct zone_rule_date *date)
            cursor_number(cursor, 6, &date->day);
 }
 
-static bool cursor_date(struct cursor *cursor, struct zone_rule_date *ret)
+static bool cursor_date(struct bytes *cursor, struct zone_rule_date *ret)
 {
     struct zone_rule_date date = {.time_s = 2 * 3600};
     if (!cursor_take(cursor, ',') || !cursor_day(cursor, &date))
@@ -119,13 +106,13 @@ static bool cursor_date(struct cursor *cursor, struct zone_rule_date *ret)
 
 bool zone_rule_parse(struct bytes text, struct zone_rule *ret)
 {
-    struct cursor cursor = {text};
+    struct bytes cursor = text;
     struct zone_rule rule = {0};
     int32_t west_s;
     if (!cursor_name(&cursor, rule.standard.abbreviation) || !cursor_time(&cursor, 24, &west_s))
         return false;
     rule.standard.utc_offset_s = -west_s;
-    if (cursor.rest.size) {
+    if (cursor.size) {
         rule.has_daylight = true;
         rule.daylight.is_dst = true;
         if (!cursor_name(&cursor, rule.daylight.abbreviation))
@@ -136,7 +123,7 @@ bool zone_rule_parse(struct bytes text, struct zone_rule *ret)
                 return false;
             rule.daylight.utc_offset_s = -west_s;
         }
-        if (!cursor_date(&cursor, &rule.start) || !cursor_date(&cursor, &rule.end) || cursor.rest.size)
+        if (!cursor_date(&cursor, &rule.start) || !cursor_date(&cursor, &rule.end) || cursor.size)
             return false;
     }
     *ret = rule;

@@ -1,0 +1,36 @@
+// ascii.h - kinds of characters, for the parsers of this folder. Those of <ctype.h> ask the locale.
+#ifndef NODE_CORE_CALENDAR_ASCII_H
+#define NODE_CORE_CALENDAR_ASCII_H
+
+#include "proto/base.h"
+
+static inline char ascii_upper(char c)
+{
+    return c >= 'a' && c <= 'z' ? (char)(c - 'a' + 'A') : c;
+}
+
+static inline bool ascii_is_digit(char c)
+{
+    return c >= '0' && c <= '9';
+}
+
+static inline bool ascii_is_letter(char c)
+{
+    return ascii_upper(c) >= 'A' && ascii_upper(c) <= 'Z';
+}
+
+static inline bool ascii_is_blank(char c)
+{
+    return c == ' ' || c == '\t';
+}
+
+// Does the text begin with the (upper-case) word, in any case?
+static inline bool ascii_begins_with(const char *text, const char *word)
+{
+    size_t i = 0;
+    while (word[i] && ascii_upper(text[i]) == word[i])
+        i++;
+    return !word[i];
+}
+
+#endif
