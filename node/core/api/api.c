@@ -14,7 +14,6 @@
 #include "proto/control.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
-#include "proto/limits.h"
 #include "proto/message.h"
 
 #include <stdlib.h>

@@ -10,7 +10,6 @@
 #include "node/core/job/story.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/anti_entropy.h"
-#include "node/core/replication/ledger.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/coalesce.h"
 #include "node/core/run/runs.h"

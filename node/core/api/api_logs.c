@@ -3,7 +3,6 @@
 #include "node/core/client/answer.h"
 #include "node/core/effect.h"
 #include "node/core/intake/ask.h"
-#include "node/core/intake/intake.h"
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/history.h"
 #include "node/core/membership/fleet.h"

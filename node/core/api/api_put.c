@@ -17,8 +17,6 @@
 #include "proto/limits.h"
 #include "proto/name.h"
 
-#include <stdio.h>
-
 static bool is_run_order(const struct envelope *envelope)
 {
     struct arena arena = {0};

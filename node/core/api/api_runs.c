@@ -5,7 +5,6 @@
 #include "node/core/client/answer.h"
 #include "node/core/effect.h"
 #include "node/core/intake/ask.h"
-#include "node/core/intake/intake.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time.h"
 #include "node/core/ledger/history.h"

@@ -11,7 +11,6 @@
 #include "node/core/client/answer.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/door_guests.h"
-#include "node/core/transport/net.h"
 #include "proto/bytes.h"
 #include "proto/control.h"
 #include "proto/ids.h"

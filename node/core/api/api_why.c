@@ -7,7 +7,6 @@
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/intake/ask.h"
-#include "node/core/intake/intake.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"

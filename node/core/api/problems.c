@@ -15,7 +15,6 @@
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/discovery.h"
-#include "node/core/transport/net.h"
 #include "proto/address.h"
 #include "proto/bytes.h"
 #include "proto/ids.h"

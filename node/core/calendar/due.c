@@ -1,6 +1,5 @@
 #include "node/core/calendar/due.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "crdt/stamp.h"

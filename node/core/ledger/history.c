@@ -2,7 +2,6 @@
 
 #include "node/core/event.h"
 #include "node/core/ledger/known.h"
-#include "node/core/ledger/occurrence.h"
 #include "node/core/ledger/row.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"

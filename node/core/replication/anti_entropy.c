@@ -10,7 +10,6 @@
 #include "node/core/replication/replication.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
-#include "node/core/transport/net.h"
 #include "proto/bytes.h"
 #include "proto/ids.h"
 #include "proto/limits.h"

@@ -11,11 +11,9 @@
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
-#include "node/core/transport/net.h"
 #include "proto/bytes.h"
 #include "proto/envelope.h"
 #include "proto/ids.h"
-#include "proto/ledger.h"
 #include "proto/message.h"
 
 #include <stdlib.h>

@@ -7,7 +7,6 @@
 #include "node/core/replication/ledger.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
-#include "node/core/transport/net.h"
 #include "proto/bytes.h"
 #include "proto/ids.h"
 #include "proto/message.h"

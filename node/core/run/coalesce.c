@@ -2,7 +2,6 @@
 
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/known.h"
-#include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional.h"
 #include "node/core/run/runs.h"
@@ -12,7 +11,6 @@
 #include "proto/ids.h"
 #include "proto/ledger.h"
 #include "proto/limits.h"
-#include "proto/name.h"
 
 #include <stdlib.h>
 #include <string.h>

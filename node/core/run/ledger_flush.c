@@ -1,6 +1,5 @@
 #include "node/core/run/ledger_flush.h"
 
-#include "node/core/cause/causes.h"
 #include "node/core/cause/ends.h"
 #include "node/core/client/answer.h"
 #include "node/core/effect.h"

@@ -3,7 +3,6 @@
 #include "node/core/client/answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
-#include "node/core/replication/ledger.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/runs.h"
 #include "node/core/self/outbox.h"
