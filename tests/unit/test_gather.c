@@ -5,6 +5,7 @@
 #include "node/core/calendar/zone.h"
 #include "node/core/event.h"
 #include "node/core/ledger/history.h"
+#include "node/core/ledger/known.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -276,6 +277,37 @@ static void what_was_judged_before_the_schedule_began_is_no_neighbour(void **sta
     due_free(trigger);
 }
 
+// known.c and history.c keep different things of a due time, but never differ in what became of it.
+static void people_are_told_the_status_that_the_scheduler_knows(void **state)
+{
+    (void)state;
+    const struct ledger_occurrence occurrence = occurrence_at(SECOND_MS);
+    const struct known_key key = known_key_of(&occurrence, SECOND_MS);
+    for (enum ledger_status first = LEDGER_DENIED; first <= LEDGER_OK; first++)
+        for (enum ledger_status second = LEDGER_DENIED; second <= LEDGER_OK; second++)
+            for (enum ledger_status verdict = LEDGER_DENIED; verdict <= LEDGER_CANCELLED; verdict++) {
+                struct history gather = {0};
+                struct known known = {0};
+                struct ledger_result result = {
+                    .occurrence = occurrence, .run = {{1}}, .attempt = 1, .status = first, .count = 1};
+                known_result(&known, &result, &anna);
+                run(&gather, &anna, first, SECOND_MS);
+                result.run.b[0] = 2;
+                result.status = second;
+                known_result(&known, &result, &bert);
+                run(&gather, &bert, second, SECOND_MS);
+                known_verdict(&known, &(struct ledger_verdict){.occurrence = occurrence,
+                                                               .last_due_ms = SECOND_MS,
+                                                               .count = 1,
+                                                               .status = verdict});
+                judge(&gather, &anna, verdict, SECOND_MS, SECOND_MS);
+                assert_int_equal(gather.count, 1);
+                assert_int_equal(history_status(&gather.items[0]), known_find(&known, &key)->status);
+                history_deinit(&gather);
+                known_deinit(&known);
+            }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -290,6 +322,7 @@ int main(void)
         cmocka_unit_test(a_due_time_of_a_range_that_also_ran_elsewhere_is_doubled),
         cmocka_unit_test(copies_are_the_disks_that_have_what_decides),
         cmocka_unit_test(what_was_judged_before_the_schedule_began_is_no_neighbour),
+        cmocka_unit_test(people_are_told_the_status_that_the_scheduler_knows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

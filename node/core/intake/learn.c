@@ -18,6 +18,7 @@
 #include "node/core/ledger/row.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
+#include "node/core/replication/ledger_writer.h"
 #include "node/core/run/runs.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/clock.h"
@@ -248,10 +249,8 @@ static void result(struct intake *intake, struct job *job, const struct event_ro
     if ((row_last_due_ms(row) > passed_ms(intake, job, &row->signer) && !is_awaited) ||
         !has_room(intake, job, &row->signer, MAX_OF(result->count, 1u)))
         return;
-    known_result(&job->known, result, &row->signer);
+    ledger_writer_note_result(job, result, &row->signer);
     correct_times(intake, job, ledger_result_ended_ms(result, 0));
-    jobs_note_last(&job->last, result->status,
-                   result->occurrence.due_ms ? result->occurrence.due_ms : result->started_ms);
     // Where a disk did not keep the claims, a run that its runner remembers stands alone, whoever tells of
     // it.
     raise_cursor(intake, job, &result->occurrence, past_ms(intake, row_last_due_ms(row)), false);
@@ -264,9 +263,8 @@ static void verdict(struct intake *intake, struct job *job, const struct event_r
     const struct ledger_verdict *verdict = &row->is.verdict;
     if (row_last_due_ms(row) > passed_ms(intake, job, &row->signer))
         return;
-    known_verdict(&job->known, verdict);
+    ledger_writer_note_verdict(job, verdict);
     correct_times(intake, job, verdict->at_ms);
-    jobs_note_last(&job->last, verdict->status, verdict->last_due_ms ? verdict->last_due_ms : verdict->at_ms);
     const struct ledger_occurrence *of = &verdict->occurrence;
     struct jobs_slot *slot = slot_of(job, of);
     bool is_for_all = !is_long_after(row) && speaks_for_all(intake, job, &row->signer, verdict->last_due_ms);

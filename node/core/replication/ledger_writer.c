@@ -44,9 +44,10 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
     known_claim(&job->known, claim, &ledger->self->id);
 }
 
-void ledger_writer_note_result(struct ledger *ledger, struct job *job, const struct ledger_result *result)
+void ledger_writer_note_result(struct job *job, const struct ledger_result *result,
+                               const struct node_id *signer)
 {
-    known_result(&job->known, result, &ledger->self->id);
+    known_result(&job->known, result, signer);
     jobs_note_last(&job->last, result->status,
                    result->occurrence.due_ms ? result->occurrence.due_ms : result->started_ms);
 }

@@ -15,6 +15,7 @@ struct ledger_claim;
 struct ledger_cursor;
 struct ledger_result;
 struct ledger_verdict;
+struct node_id;
 
 struct ledger_writer {
     struct ledger_claim *claims; // owned
@@ -31,9 +32,10 @@ void ledger_writer_deinit(struct ledger_writer *writer);
 void ledger_writer_clear(struct ledger_writer *writer); // all was signed
 
 void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct ledger_claim *claim);
-// To note is to let this node know; to write is to let everybody know. What a result or verdict points to is
-// copied when it is written.
-void ledger_writer_note_result(struct ledger *ledger, struct job *job, const struct ledger_result *result);
+// To note is to let this node know, be it of its own word or another's; to write is to let everybody know.
+// What a result or verdict points to is copied when it is written.
+void ledger_writer_note_result(struct job *job, const struct ledger_result *result,
+                               const struct node_id *signer);
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result);
 void ledger_writer_note_verdict(struct job *job, const struct ledger_verdict *verdict);
 void ledger_writer_write_verdict(struct ledger *ledger, const struct ledger_verdict *verdict);

@@ -115,7 +115,7 @@ static void finish(struct schedule *schedule, struct run *run)
     struct job stand_in = {.name = run->job, .life = run->life};
     result.occurrence = jobs_occurrence(job ? job : &stand_in, &run->key);
     if (job)
-        ledger_writer_note_result(schedule->ledger, job, &result);
+        ledger_writer_note_result(job, &result, &schedule->self->id);
     runs_end(schedule->runs, run);
     if (!job || !coalesce_end(schedule->runs, job, &result)) {
         runs_result_is_booked(schedule->runs, &result.run);
@@ -343,7 +343,7 @@ static void tell_given_up(struct schedule *schedule, const struct run *run, stru
                                          .count = 1,
                                          .generation = run->start.generation,
                                          .definition = run->start.definition};
-    ledger_writer_note_result(schedule->ledger, job, &result);
+    ledger_writer_note_result(job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
 }
 
