@@ -16,12 +16,10 @@
 #include "node/core/client/answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
+#include "node/core/inbox/discovery_follow.h"
 #include "node/core/inbox/fleet_follow.h"
-#include "node/core/inbox/links_heard.h"
+#include "node/core/inbox/inbox.h"
 #include "node/core/inbox/links_lost.h"
-#include "node/core/inbox/moved.h"
-#include "node/core/inbox/peers_heard.h"
-#include "node/core/inbox/request_queue.h"
 #include "node/core/inbox/twin.h"
 #include "node/core/intake/ask.h"
 #include "node/core/intake/clock_judge.h"
@@ -500,20 +498,20 @@ static void step(struct core *core, const struct event *event)
         return;
     case EVENT_DATAGRAM:
         if (core->self.is_loaded)
-            peers_heard(core, &event->is.datagram.from, event->is.datagram.data);
+            inbox_datagram(core, &event->is.datagram.from, event->is.datagram.data);
         return;
     case EVENT_ADDRESSES:
-        moved_to(core, event->is.addresses.items, event->is.addresses.count);
+        discovery_moved(core, event->is.addresses.items, event->is.addresses.count);
         return;
     case EVENT_UNSENT:
         fleet_unsent(&core->fleet, &event->is.unsent);
         return;
     case EVENT_STREAM_OPENED:
         if (core->self.is_loaded)
-            links_opened(core, event->is.stream.stream, &event->is.stream.peer, event->is.stream.accepted);
+            inbox_opened(core, event->is.stream.stream, &event->is.stream.peer, event->is.stream.accepted);
         return;
     case EVENT_STREAM_BYTES:
-        links_bytes(core, event->is.stream.stream, event->is.stream.data);
+        inbox_bytes(core, event->is.stream.stream, event->is.stream.data);
         return;
     case EVENT_STREAM_DRAINED:
         links_drained(&core->net, event->is.stream.stream);
@@ -585,7 +583,7 @@ void core_step(struct core *core, const struct event *event)
         slept(core, event->gap_ms);
     links_sweep(&core->net.links);
     step(core, event);
-    request_queue_serve(core);
+    inbox_serve(core);
     tick(core);
     ledger_flush(&core->runs);
     fleet_pump(core);

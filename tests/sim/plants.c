@@ -12,8 +12,7 @@
 #include "node/core/core.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
-#include "node/core/inbox/beacon_heard.h"
-#include "node/core/inbox/moved.h"
+#include "node/core/inbox/discovery_follow.h"
 #include "node/core/inbox/twin.h"
 #include "node/core/intake/ask.h"
 #include "node/core/intake/clock_judge.h"
@@ -381,20 +380,20 @@ void __wrap_recovery_of_due(struct schedule *schedule, struct job *job, const st
         __real_recovery_of_due(schedule, job, due);
 }
 
-WRAP(void, beacon_heard, struct core *core, const struct address *from, struct bytes packet);
+WRAP(void, discovery_heard, struct core *core, const struct address *from, struct bytes packet);
 
-void __wrap_beacon_heard(struct core *core, const struct address *from, struct bytes packet)
+void __wrap_discovery_heard(struct core *core, const struct address *from, struct bytes packet)
 {
     if (!is_planted(BEACONS_ARE_NOT_HEARD))
-        __real_beacon_heard(core, from, packet);
+        __real_discovery_heard(core, from, packet);
 }
 
-WRAP(void, moved_to, struct core *core, const struct address *addresses, size_t count);
+WRAP(void, discovery_moved, struct core *core, const struct address *addresses, size_t count);
 
-void __wrap_moved_to(struct core *core, const struct address *addresses, size_t count)
+void __wrap_discovery_moved(struct core *core, const struct address *addresses, size_t count)
 {
     if (!is_planted(MOVES_ARE_NOT_TOLD))
-        __real_moved_to(core, addresses, count);
+        __real_discovery_moved(core, addresses, count);
 }
 
 WRAP(void, twin_heard, struct core *core, struct bytes bytes);

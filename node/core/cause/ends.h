@@ -4,7 +4,7 @@
 // room notes those that somebody waits for, wherever they come from: written here, read from the disk, told
 // by their executor. The owner of such a job makes of each new one whatever is not known yet:
 //
-//   result, verdict --> ends_note --> dependency_trigger_look, by the owner --> occur_once --> started
+//   result, verdict --> ends_note --> dependency_trigger_look, by the owner --> schedule_occur --> started
 //                          |
 //                          +--> offered to the owners and keepers of what comes after, until they have it
 //

@@ -1,26 +1,135 @@
 #include "node/core/inbox/inbox.h"
 
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
+#include "crdt/directory_record.h"
+#include "crdt/record_queue.h"
+#include "gossip/gossip.h"
+#include "gossip/random.h"
 #include "node/core/api/api.h"
 #include "node/core/api/told.h"
-#include "node/core/inbox/detour_heard.h"
-#include "node/core/inbox/peers_heard.h"
+#include "node/core/inbox/discovery_follow.h"
+#include "node/core/inbox/expelled.h"
 #include "node/core/inbox/twin.h"
 #include "node/core/intake/ask.h"
+#include "node/core/intake/door.h"
 #include "node/core/intake/intake.h"
 #include "node/core/intake/ledger_receive.h"
+#include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/replication.h"
 #include "node/core/self/self.h"
 #include "node/core/state.h"
+#include "node/core/transport/connection_limit.h"
+#include "node/core/transport/detour.h"
+#include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
+#include "node/core/transport/peers.h"
 #include "node/core/transport/sync.h"
+#include "proto/address.h"
+#include "proto/beacon.h"
 #include "proto/bytes.h"
+#include "proto/caller.h"
+#include "proto/datagram.h"
 #include "proto/ids.h"
+#include "proto/limits.h"
 #include "proto/message.h"
+#include "proto/stream.h"
 
 #include <string.h>
+
+// --- datagrams ---
+
+void inbox_datagram(struct core *core, const struct address *from, struct bytes packet)
+{
+    struct datagram_received received;
+    struct datagram_nonce nonce;
+    struct buffer out = {0};
+    if (fleet_is_out(&core->fleet))
+        return;
+    if (packet.size && packet.data[0] == BEACON_KIND) {
+        discovery_heard(core, from, packet);
+        return;
+    }
+    random_fill(&core->self.random, &nonce, sizeof nonce);
+    int outcome = datagram_receive(&core->net.peers.local, packet, &nonce, &out, &received);
+    if (outcome) {
+        core->self.rejected++;
+    } else {
+        struct peers_peer *peer = CONTAINER_OF(received.peer, struct peers_peer, datagram);
+        if (received.kind == DATAGRAM_QUESTION)
+            peers_send_packet(&core->net, from, &out);
+        else if (received.kind == DATAGRAM_ANSWER)
+            gossip_add_contact(core->fleet.gossip, &peer->datagram.id, from);
+        else
+            gossip_receive(core->fleet.gossip, &peer->datagram.id, from, buffer_view(&out));
+        if (received.kind != DATAGRAM_QUESTION)
+            peers_flush_waiting(&core->net, peer, from);
+        if (received.kind != DATAGRAM_QUESTION && !core->net.peers.is_known)
+            sync_met_first(&core->net, &peer->datagram.id);
+        core->net.peers.is_known |= received.kind != DATAGRAM_QUESTION;
+    }
+    buffer_deinit(&out);
+}
+
+// A packet of membership that came over a stream.
+static void probed(struct core *core, const struct node_id *from, struct bytes packet)
+{
+    if (!core->fleet.gossip || packet.size > LIMIT_DATAGRAM_SIZE_MAX)
+        return;
+    if (!core->net.peers.is_known)
+        sync_met_first(&core->net, from);
+    core->net.peers.is_known = true;
+    gossip_receive_stream(core->fleet.gossip, from, packet);
+}
+
+// --- bytes by way of a third (transport/detour.h) ---
+
+static struct link *find_detour(const struct core *core, const struct node_id *via,
+                                const struct message_detour *detour)
+{
+    for (size_t i = 0; i < core->net.links.count; i++) {
+        struct link *link = core->net.links.items[i];
+        if (links_is_detour(link) && link->channel == detour->channel &&
+            link->is_accepted == detour->is_caller && node_id_equal(&link->far, &detour->from) &&
+            node_id_equal(&link->via, via))
+            return link;
+    }
+    return NULL;
+}
+
+static void detour_arrived(struct core *core, const struct node_id *via, const struct message_detour *detour)
+{
+    struct link *link = find_detour(core, via, detour);
+    if (!link && detour->is_caller && detour_count(&core->net) < DETOUR_COUNT_MAX)
+        link = links_detour(&core->net, &(struct link){.far = detour->from,
+                                                       .via = *via,
+                                                       .channel = detour->channel,
+                                                       .is_accepted = true});
+    if (link)
+        inbox_bytes(core, link->id, detour->bytes);
+}
+
+// They are for a link of this node, or are passed on, one step far, to a member that counts here. False:
+// malformed, or of somebody who would go by way of itself.
+static bool detour_heard(struct core *core, const struct node_id *from, struct bytes body)
+{
+    struct message_detour detour;
+    if (message_detour_decode(body, &detour))
+        return false;
+    if (node_id_equal(&detour.to, &core->self.id)) {
+        if (node_id_equal(&detour.from, from) || node_id_equal(&detour.from, &core->self.id))
+            return false; // who is here already needs no way round
+        detour_arrived(core, from, &detour);
+    } else if (node_id_equal(&detour.from, from) && fleet_is_counted(&core->fleet, &detour.to)) {
+        (void)links_send_direct(&core->net, &detour.to, MESSAGE_DETOUR, body);
+    }
+    return true;
+}
+
+// --- messages ---
 
 // What a copy of this node may have that the fleet has not (twin.h).
 static bool is_for_twin(uint8_t type)
@@ -31,7 +140,8 @@ static bool is_for_twin(uint8_t type)
     return memchr(types, type, sizeof types) != NULL;
 }
 
-bool inbox_message(struct core *core, const struct node_id *from, uint8_t type, struct bytes body)
+// False: the message is malformed, the link is not worth keeping.
+static bool hand_on(struct core *core, const struct node_id *from, uint8_t type, struct bytes body)
 {
     if (node_id_equal(from, &core->self.id) && !is_for_twin(type))
         return type == MESSAGE_KEPT || (type == MESSAGE_TWIN && twin_received(core, body));
@@ -61,7 +171,7 @@ bool inbox_message(struct core *core, const struct node_id *from, uint8_t type, 
     case MESSAGE_TOLD:
         return told_received(&core->api, from, body);
     case MESSAGE_PROBE:
-        peers_probed(core, from, body);
+        probed(core, from, body);
         return true;
     case MESSAGE_PROVISIONAL:
         return ledger_receive_provisional(&core->intake, from, body);
@@ -79,7 +189,227 @@ bool inbox_message(struct core *core, const struct node_id *from, uint8_t type, 
     return false;
 }
 
-void inbox_connected(struct core *core, const struct node_id *node)
+// --- questions that wait ---
+
+// Those with answers that may be much larger than they are.
+static bool is_question(uint8_t type)
 {
-    replication_connected(&core->ledger, node);
+    return type == MESSAGE_WANT || type == MESSAGE_AUTHORITY || type == MESSAGE_RECONCILE ||
+           type == MESSAGE_ASK;
+}
+
+static bool has_to_wait(const struct core *core, const struct link *link, uint8_t type)
+{
+    return links_is_full(&core->net, link) ||
+           (type == MESSAGE_ASK && ask_is_busy(&core->intake, &link->node));
+}
+
+static bool request_queue_take(struct core *core, struct link *link, const struct stream_event *message,
+                               bool *ret_is_too_much)
+{
+    *ret_is_too_much = false;
+    if (!is_question(message->type) || (!link->requests.size && !has_to_wait(core, link, message->type)))
+        return false;
+    buffer_add_u8(&link->requests, message->type);
+    buffer_add_u32(&link->requests, (uint32_t)message->payload.size);
+    buffer_add(&link->requests, message->payload.data, message->payload.size);
+    *ret_is_too_much = link->requests.size > INBOX_WAITING_SIZE_MAX;
+    return true;
+}
+
+static void serve(struct core *core, struct link *link)
+{
+    struct reader reader;
+    size_t served = 0;
+    reader_init(&reader, buffer_view(&link->requests));
+    while (reader.rest.size && !has_to_wait(core, link, reader.rest.data[0])) {
+        uint8_t type = reader_u8(&reader);
+        struct bytes body = reader_bytes(&reader, reader_u32(&reader));
+        if (!hand_on(core, &link->node, type, body)) {
+            core->self.rejected++;
+            links_give_up(&core->net, link);
+            return;
+        }
+        served = link->requests.size - reader.rest.size;
+    }
+    buffer_drop_front(&link->requests, served);
+    if (!link->requests.size)
+        buffer_deinit(&link->requests);
+}
+
+void inbox_serve(struct core *core)
+{
+    for (size_t i = core->net.links.count; i-- > 0;)
+        if (i < core->net.links.count && core->net.links.items[i]->requests.size)
+            serve(core, core->net.links.items[i]);
+}
+
+// --- links ---
+
+void inbox_opened(struct core *core, uint64_t id, const struct address *peer, bool accepted)
+{
+    struct link *link = accepted ? links_add(&core->net, id, false) : links_find(&core->net, id);
+    if (!link)
+        return;
+    link->is_connected = true;
+    link->peer = *peer;
+    if (accepted)
+        connection_limit_accepted(&core->net, link);
+    links_write(&core->net, link);
+}
+
+static void opened(struct core *core, struct link *link)
+{
+    link->is_open = true;
+    struct reader reader;
+    reader_init(&reader, buffer_view(&link->waiting));
+    while (reader.rest.size) {
+        uint8_t type = reader_u8(&reader);
+        uint32_t size = reader_u32(&reader);
+        if (stream_send(&link->stream, type, reader_bytes(&reader, size)))
+            break;
+    }
+    buffer_clear(&link->waiting);
+    links_write(&core->net, link);
+    if (!node_id_equal(&link->node, &core->self.id))
+        replication_connected(&core->ledger, &link->node);
+}
+
+// Message 3 says who calls, with the proofs for a node that never heard of it. Proofs come inviters first: of
+// a long chain of invitations the beginning, which is known everywhere, is left out.
+static struct buffer introduce(struct core *core, const struct link *link)
+{
+    struct record_queue proof = {0};
+    struct bytes items[64];
+    struct buffer records = {0}, payload = {0};
+    size_t first = COUNT_OF(items), size = CALLER_HEAD_SIZE + 4;
+    directory_prove(&core->self.directory, &core->self.id, &proof);
+    for (size_t i = proof.count; i-- > 0 && first > 0;) {
+        struct bytes record =
+            directory_record_bytes(directory_find_record(&core->self.directory, &proof.ids[i]));
+        if (size + 4 + record.size > STREAM_PAYLOAD_OF_CONFIRM_MAX)
+            break;
+        size += 4 + record.size;
+        items[--first] = record;
+    }
+    record_queue_deinit(&proof);
+    message_list_encode(items + first, COUNT_OF(items) - first, &records);
+    struct caller caller = {.id = core->self.id, .records = buffer_view(&records)};
+    caller_sign(&caller, stream_hash(&link->stream), &core->self.signer.secret);
+    caller_encode(&caller, &payload);
+    buffer_deinit(&records);
+    return payload;
+}
+
+// The node, if this is the datagram key its records name. Two nodes may name one key; who has it is asked
+// which of them it is, so the other gains nothing and takes nothing away.
+static const struct directory_node *find_with_key(const struct core *core, const struct node_id *id,
+                                                  const struct public_key *key)
+{
+    const struct directory_node *node = directory_find(&core->self.directory, id);
+    bool is_it = node && node->has_keys && memcmp(&node->datagram_key, key, sizeof *key) == 0;
+    return is_it ? node : NULL;
+}
+
+// The other end answered: is it who we called?
+static bool answered(struct core *core, struct link *link, const struct public_key *remote)
+{
+    const struct directory_node *node = find_with_key(core, &link->node, remote);
+    if (!node || node->is_revoked)
+        return false;
+    struct buffer payload = introduce(core, link);
+    int outcome = stream_confirm(&link->stream, buffer_view(&payload));
+    buffer_deinit(&payload);
+    if (outcome)
+        return false;
+    opened(core, link);
+    return true;
+}
+
+// Somebody who called has proved its datagram key and says which node it is.
+static bool called(struct core *core, struct link *link, const struct stream_event *event)
+{
+    struct caller caller;
+    if (caller_decode(event->payload, &caller) ||
+        (links_is_detour(link) && !node_id_equal(&caller.id, &link->far)))
+        return false;
+    const struct directory_node *node = find_with_key(core, &caller.id, &event->remote);
+    if (!node) {
+        intake_peer_introduction(&core->intake, caller.records);
+        node = find_with_key(core, &caller.id, &event->remote);
+    }
+    if (!node || !caller_verify(&caller, stream_hash(&link->stream), &node->key))
+        return false;
+    if (node->is_revoked) {
+        expelled_answer(core, link, &node->id);
+        return true;
+    }
+    if (fleet_is_out(&core->fleet) && !node_id_equal(&node->id, &core->self.id))
+        return false;
+    link->node = node->id;
+    opened(core, link);
+    connection_limit_proved(&core->net, link);
+    return true;
+}
+
+// Detours in detours could come back to a link that is being heard.
+static bool heard(struct core *core, struct link *link, const struct stream_event *event)
+{
+    bool is_too_much = false;
+    if (request_queue_take(core, link, event, &is_too_much)) {
+        core->self.rejected += is_too_much;
+        return !is_too_much;
+    }
+    bool is_taken = !(event->type == MESSAGE_DETOUR && links_is_detour(link)) &&
+                    hand_on(core, &link->node, event->type, event->payload);
+    core->self.rejected += !is_taken;
+    return is_taken;
+}
+
+static bool handle(struct core *core, struct link *link, const struct stream_event *event)
+{
+    switch (event->kind) {
+    case STREAM_EVENT_CALLED:
+        return event->purpose == STREAM_PEER
+                   ? stream_accept(&link->stream) == 0
+                   : !links_is_detour(link) && door_called(&core->intake, link, event->tag);
+    case STREAM_EVENT_ANSWERED:
+        return answered(core, link, &event->remote);
+    case STREAM_EVENT_OPEN:
+        link->is_open |= link->is_joining;
+        return link->is_joining || called(core, link, event);
+    case STREAM_EVENT_FRAME:
+        link->used_ms = core->self.now_ms;
+        if (link->is_joining)
+            return door_frame(&core->intake, link, event->type, event->payload);
+        return heard(core, link, event);
+    case STREAM_EVENT_BROKEN:
+        core->self.rejected++;
+        return false;
+    }
+    return false;
+}
+
+void inbox_bytes(struct core *core, uint64_t id, struct bytes data)
+{
+    struct link *link = links_find(&core->net, id);
+    struct stream_event event;
+    if (!link)
+        return;
+    assert(!link->is_heard);
+    link->heard_ms = core->self.now_ms;
+    link->unheard_ms = 0;
+    stream_receive(&link->stream, data);
+    while (stream_next(&link->stream, &event)) {
+        link->is_heard = true;
+        bool goes_on = handle(core, link, &event);
+        link->is_heard = false;
+        if (!links_find(&core->net, id)) // what was handled may have given it up
+            return;
+        links_write(&core->net, link);
+        if (!goes_on || link->is_closing) {
+            links_give_up(&core->net, link);
+            return;
+        }
+    }
 }

@@ -1,9 +1,9 @@
 // fleet.h - this node among the others: who is there, and what each may do.
 //
 // Gossip decides what to send to whom and what it believes of whom (gossip/gossip.h). Here its records are
-// signed and verified (fleet.c, fleet_claims.c), and what it believes is put in the words of the rest of the
-// core (fleet_view.c) and of people (fleet_names.c). What follows from a change of membership is done by
-// inbox/fleet_follow.h; transport/peers.h seals and opens the packets.
+// signed and verified (fleet.c), and what it believes is put in the words of the rest of the core and of
+// people (fleet_view.c). What follows from a change of membership is done by inbox/fleet_follow.h;
+// transport/peers.h seals and opens the packets.
 #ifndef NODE_CORE_MEMBERSHIP_FLEET_H
 #define NODE_CORE_MEMBERSHIP_FLEET_H
 

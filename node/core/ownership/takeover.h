@@ -197,11 +197,8 @@ void takeover_heard(struct takeovers *takeovers, struct job *job, const struct l
 // The authority log changed: whoever it expelled owns nothing.
 void takeover_recheck(struct takeovers *takeovers);
 
-// --- what is known of a job (takeover_state.c) ---
+// --- what is known of a job (takeover.c) ---
 
-// What the taker says of a job: how far it knows it.
-void takeover_describe(const struct takeovers *takeovers, const struct job *job,
-                       struct message_take_job *ret_asked);
 // Due times without an end, in few stretches: what does not fit makes the last one longer. Returns how many.
 size_t takeover_find_open(const struct takeovers *takeovers, const struct job *job,
                           struct message_stretch out[MESSAGE_STRETCH_MAX]);

@@ -10,6 +10,7 @@
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time.h"
+#include "node/core/job/story.h"
 #include "node/core/ledger/known.h"
 #include "node/core/ledger/occurrence.h"
 #include "node/core/ledger/retry.h"
@@ -292,6 +293,23 @@ void schedule_order(struct schedule *schedule, struct job *job, const struct has
         .key = key, .attempt = 1, .cause = FRAME_ORDERED, .start_ms = MAX_OF(at_ms, schedule->self->wall_ms)};
     schedule_attempt(schedule, job, &pending);
     schedule_job(schedule, job); // not at once: a pause may come with it
+}
+
+bool schedule_occur(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause)
+{
+    const struct known_key key = cause_key(schedule->causes, job, trigger, cause);
+    char text[CAUSE_TEXT_ROOM];
+    if (!schedule_is_possible(schedule, job) || known_find(&job->known, &key))
+        return false;
+    const struct jobs_pending pending = {.key = key,
+                                         .attempt = 1,
+                                         .start_ms = schedule->self->wall_ms,
+                                         .cause = (uint8_t)cause_kind(schedule->causes, job, trigger)};
+    cause_tell(schedule->causes, job, &key, text);
+    story_add(schedule->self, job, &key, "made due by %s", text);
+    schedule_attempt(schedule, job, &pending);
+    schedule_job(schedule, job);
+    return true;
 }
 
 // Any attempt of its due time will do: people see the one that failed, and mean what follows.

@@ -73,6 +73,9 @@ void schedule_wake(struct schedule *schedule, struct job *job);
 void schedule_run_ended(struct schedule *schedule, struct job *job, const struct known_key *key);
 // An order to run the job now. `id` is the order's record.
 void schedule_order(struct schedule *schedule, struct job *job, const struct hash *id, int64_t at_ms);
+// Something happened (trigger/triggers.h): claims and starts an occurrence of this trigger, once. False: it
+// is known already, or this node may not start anything of the job now; then a later look finds it again.
+bool schedule_occur(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause);
 
 // --- due times in waiting ---
 

@@ -12,7 +12,7 @@
 // every quarter of a minute or so, after ten minutes one a minute, and so does who is the only member.
 //
 // A disk that was put back may know nobody who is there now. Its node cannot answer then, and is told over a
-// stream who the others are (peers.c). Beacons that come in are answered by inbox/beacon_heard.h.
+// stream who the others are (peers.c). Beacons that come in are answered by inbox/discovery_follow.h.
 #ifndef NODE_CORE_TRANSPORT_DISCOVERY_H
 #define NODE_CORE_TRANSPORT_DISCOVERY_H
 

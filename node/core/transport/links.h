@@ -5,7 +5,7 @@
 // breaks is lost: whoever needs an answer asks again, or is told (inbox/links_lost.h). A link that says
 // nothing for a while is closed. Who is at the other end is proved by the datagram key that the keys
 // record of that very node names; a caller says and signs which node it is, and sends its records along
-// (proto/caller.h). What comes in over links is handled by inbox/links_heard.h.
+// (proto/caller.h). What comes in over links is handled by inbox/inbox.h.
 #ifndef NODE_CORE_TRANSPORT_LINKS_H
 #define NODE_CORE_TRANSPORT_LINKS_H
 
@@ -41,7 +41,7 @@ struct link {
     struct node_id via, far; // of a detour (detour.h): over whom, and to whom; else zero
     uint64_t channel;        // of a detour
     size_t unread_size;      // written since all of it had gone out, as far as we were told
-    struct buffer requests;  // {type u8, size u32, body}*: see inbox/request_queue.h
+    struct buffer requests;  // {type u8, size u32, body}*: see inbox/inbox.h
     struct buffer waiting;   // {type u8, size u32, body}*: until open
     unsigned topics;         // a bit for each that sync.c has asked about
     uint64_t asked_ms;       // when it last did about members

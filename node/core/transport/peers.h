@@ -3,7 +3,7 @@
 // A peer is a node of the directory whose datagram key is known and that is not revoked. What gossip has to
 // say to it goes out sealed under a session (proto/datagram.h); while there is none the peer is asked for
 // one and a few packets wait. What comes in is opened here and handed to gossip; a packet that cannot be
-// opened changes nothing. They come in through inbox/peers_heard.h.
+// opened changes nothing. They come in through inbox/inbox.h.
 #ifndef NODE_CORE_TRANSPORT_PEERS_H
 #define NODE_CORE_TRANSPORT_PEERS_H
 

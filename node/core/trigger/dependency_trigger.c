@@ -12,7 +12,6 @@
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "node/core/trigger/occur.h"
 #include "proto/definition.h"
 #include "proto/ledger.h"
 #include "proto/limits.h"
@@ -79,7 +78,7 @@ static void occur(struct schedule *schedule, struct job *job, const struct known
         return;
     struct budget budget = budget_of(schedule, job, key, upstream);
     if (budget.started < ENDS_PER_HOUR) {
-        (void)occur_once(schedule, job, key->trigger, &key->cause);
+        (void)schedule_occur(schedule, job, key->trigger, &key->cause);
         return;
     }
     snprintf(reason, sizeof reason, "%s ended more than %d times in an hour: what follows is passed over",

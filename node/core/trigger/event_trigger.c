@@ -20,7 +20,6 @@
 #include "node/core/schedule/stall.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "node/core/trigger/occur.h"
 #include "proto/authority.h"
 #include "proto/definition.h"
 #include "proto/ids.h"
@@ -249,6 +248,6 @@ void event_trigger_look(struct schedule *schedule, struct job *job, uint16_t tri
     tell_capped(schedule, job, trigger, &heard);
     for (size_t i = 0; i < heard.count; i++)
         if (heard.items[i].fate == EVENT_FATE_STARTS)
-            (void)occur_once(schedule, job, trigger, &heard.events[i]->id.hash);
+            (void)schedule_occur(schedule, job, trigger, &heard.events[i]->id.hash);
     listening_deinit(&heard);
 }

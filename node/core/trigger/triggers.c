@@ -1,14 +1,20 @@
 #include "node/core/trigger/triggers.h"
 
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
+#include "crdt/stamp.h"
 #include "node/core/cause/boot.h"
 #include "node/core/cause/cause.h"
 #include "node/core/cause/causes.h"
+#include "node/core/cause/comings.h"
 #include "node/core/cause/ends.h"
+#include "node/core/cause/event_fate.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/story.h"
 #include "node/core/run/coalesce.h"
 #include "node/core/run/runs.h"
+#include "node/core/schedule/barred.h"
 #include "node/core/schedule/recovery.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/outbox.h"
@@ -16,9 +22,8 @@
 #include "node/core/self/self.h"
 #include "node/core/trigger/dependency_trigger.h"
 #include "node/core/trigger/event_trigger.h"
-#include "node/core/trigger/membership_trigger.h"
-#include "node/core/trigger/occur.h"
 #include "node/core/trigger/orders.h"
+#include "proto/authority.h"
 #include "proto/bytes.h"
 #include "proto/definition.h"
 #include "proto/frame.h"
@@ -74,7 +79,7 @@ static void look_at_boot(struct schedule *schedule, struct job *job)
         if (up_ms(schedule) < delay_ms)
             is_waiting = true;
         else if (schedule_is_possible(schedule, job))
-            (void)occur_once(schedule, job, i, &cause);
+            (void)schedule_occur(schedule, job, i, &cause);
         else
             is_waiting |= ready_ms < delay_ms + CAUSE_BOOT_MS;
     }
@@ -97,6 +102,53 @@ static void end_boot(struct schedule *schedule)
     outbox_write(&schedule->self->outbox, &write);
 }
 
+// --- members: a node came, left or died ---
+
+enum { COMINGS_TELL_MS = 60000 };
+
+static bool fits(const struct schedule *schedule, const struct job *job, uint16_t index,
+                 const struct comings_change *change)
+{
+    const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
+    const struct directory_node *node = directory_find(&schedule->self->directory, &change->member.node);
+    return node && (trigger->changes & change->member.change) && change->at_ms > stamp_wall_ms(job->since) &&
+           schedule->self->now_ms - change->at_now_ms <= COMINGS_NEW_MS &&
+           labels_cover(&node->labels, &trigger->where) &&
+           (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
+}
+
+static void tell_capped(struct schedule *schedule, struct job *job, uint16_t trigger)
+{
+    struct jobs_slot *slot = &job->slots[trigger];
+    if (slot->told_ms && schedule->self->now_ms - slot->told_ms < COMINGS_TELL_MS)
+        return;
+    slot->told_ms = schedule->self->now_ms;
+    story_add(schedule->self, job, NULL, "changes of members wait: more than %d within an hour",
+              EVENT_FATE_PER_HOUR);
+}
+
+// Changes of the last minutes (cause/comings.h) that fit the trigger make the job due once each, at most
+// EVENT_FATE_PER_HOUR of them in an hour.
+static void look_at_members(struct schedule *schedule, struct job *job, uint16_t trigger)
+{
+    const struct comings *comings = &schedule->causes->comings;
+    if (!comings->change_count || job->tenure.role != TENURE_OWNER)
+        return;
+    size_t lately = cause_count_lately(schedule->causes, job, trigger);
+    for (size_t i = 0; i < comings->change_count; i++) {
+        const struct comings_change *change = &comings->changes[i];
+        if (!fits(schedule, job, trigger, change) ||
+            cause_is_known(schedule->causes, job, trigger, &change->cause) ||
+            barred_is(schedule, job, trigger, change->at_ms))
+            continue;
+        if (lately >= EVENT_FATE_PER_HOUR) {
+            tell_capped(schedule, job, trigger);
+            return;
+        }
+        lately += schedule_occur(schedule, job, trigger, &change->cause);
+    }
+}
+
 // --- files ---
 
 void triggers_offer(struct schedule *schedule, struct job *job)
@@ -113,7 +165,7 @@ void triggers_seen(struct schedule *schedule, const struct frame *frame)
         uint16_t trigger = frame->start.trigger;
         bool is_meant = job->row && job->waits && hash_equal(&job->definition_id, &frame->start.definition) &&
                         cause_trigger_kind(schedule->causes, job, trigger) == DEFINITION_FILE;
-        if (is_meant && occur_once(schedule, job, trigger, &frame->start.cause_record))
+        if (is_meant && schedule_occur(schedule, job, trigger, &frame->start.cause_record))
             story_add(schedule->self, job, NULL, "a file was seen to change: %.120s", frame->name);
     }
 }
@@ -143,7 +195,7 @@ static void look_at(struct schedule *schedule, struct job *job, uint16_t trigger
         event_trigger_look(schedule, job, trigger);
         return;
     case DEFINITION_MEMBER:
-        membership_trigger_look(schedule, job, trigger);
+        look_at_members(schedule, job, trigger);
         return;
     case DEFINITION_AFTER:
         dependency_trigger_forget_drops(schedule, &job->slots[trigger]);

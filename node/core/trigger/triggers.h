@@ -2,11 +2,11 @@
 //
 // A calendar trigger has due times that anybody can compute. The others have occurrences: each is named by a
 // `cause`, a hash that every node finds alike (of a signed record, of a boot), and its due time is 0. The
-// owner of the job, or each node for a job that runs on all of them, makes it: occur_once claims it and
+// owner of the job, or each node for a job that runs on all of them, makes it: schedule_occur claims it and
 // starts it like an order. From there on it is an occurrence like any other: its claim goes to the keepers, a
 // new owner reopens it (schedule/recovery.h), retries follow it, the ledger says what became of it.
 //
-//   something happened --> a look, by the owner --> occur_once --> claimed, started, settled
+//   something happened --> a look, by the owner --> schedule_occur --> claimed, started, settled
 //                              ^    what the ledger knows already is passed over
 //                              |
 //   a new owner, after its take; each second; as soon as something came
@@ -17,7 +17,7 @@
 // was carried out is known from the ledger, and ledger/known.h keeps it for a day.
 //
 // To add a kind of trigger: name its cause in a room of node/core/cause, which the runner can recompute; give
-// it a look, called from look_at_job (triggers.c), that calls occur_once for whatever is not known yet; let
+// it a look, called from look_at (triggers.c), that calls schedule_occur for whatever is not known yet; let
 // cause_describe fill in what START has to say beyond the cause, and cause_tell what people read.
 #ifndef NODE_CORE_TRIGGER_TRIGGERS_H
 #define NODE_CORE_TRIGGER_TRIGGERS_H

@@ -1,8 +1,13 @@
-#include "node/core/inbox/beacon_heard.h"
+#include "node/core/inbox/discovery_follow.h"
 
 #include "crdt/directory.h"
+#include "gossip/gossip.h"
+#include "node/core/effect.h"
+#include "node/core/inbox/links_lost.h"
 #include "node/core/inbox/twin.h"
+#include "node/core/job/story.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "node/core/state.h"
 #include "node/core/transport/discovery.h"
@@ -12,6 +17,9 @@
 #include "proto/beacon.h"
 #include "proto/bytes.h"
 #include "proto/ids.h"
+#include "proto/limits.h"
+
+#include <string.h>
 
 // Who is well known where it is only looks for others; and an echo of an old beacon is worth nothing.
 static bool is_needed(const struct core *core, const struct beacon *beacon, const struct address *from)
@@ -31,7 +39,7 @@ static void call_back(struct core *core, const struct address *from)
     discovery_call(&core->net, from);
 }
 
-void beacon_heard(struct core *core, const struct address *from, struct bytes packet)
+void discovery_heard(struct core *core, const struct address *from, struct bytes packet)
 {
     struct discovery *discovery = &core->net.discovery;
     struct beacon beacon;
@@ -54,4 +62,40 @@ void beacon_heard(struct core *core, const struct address *from, struct bytes pa
         call_back(core, from);
     else
         peers_ask(&core->net, &beacon.sender, from);
+}
+
+static bool is_among(const struct address *address, const struct address *addresses, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (address_equal(address, &addresses[i]))
+            return true;
+    return false;
+}
+
+static void say_where(struct core *core)
+{
+    char text[LIMIT_ADDRESS_COUNT_MAX * (ADDRESS_TEXT_ROOM + 2)] = "", one[ADDRESS_TEXT_ROOM];
+    for (size_t i = 0; i < core->self.address_count; i++) {
+        address_print(&core->self.addresses[i], one);
+        strcat(strcat(text, i ? ", " : ""), one);
+    }
+    outbox_notice(&core->self.outbox, EFFECT_INFO, "others reach this node at %s from now on", text);
+    story_add(&core->self, NULL, NULL, "is reached at %s from now on", text);
+}
+
+void discovery_moved(struct core *core, const struct address *addresses, size_t count)
+{
+    struct self *self = &core->self;
+    bool has_left = false;
+    for (size_t i = 0; i < self->address_count; i++)
+        has_left |= !is_among(&self->addresses[i], addresses, count);
+    self->address_count = MIN_OF(count, (size_t)LIMIT_ADDRESS_COUNT_MAX);
+    memcpy(self->addresses, addresses, self->address_count * sizeof *addresses);
+    say_where(core);
+    if (!core->self.is_loaded)
+        return;
+    if (has_left)
+        links_drop_all(core);
+    gossip_moved(core->fleet.gossip);
+    discovery_call_soon(&core->net);
 }
