@@ -253,7 +253,7 @@ static void what_a_member_last_said_is_kept_under_its_id_until_it_is_forgotten(v
     const struct effect *effect = support_room_next(room, EFFECT_STORE);
     assert_memory_equal(effect->is.write.key, "member/abcd00", 13);
     assert_int_equal(effect->is.write.value.size, 4);
-    fleet_forget_member(&room->fleet, &other);
+    fleet_write_member(&room->fleet, &other, EFFECT_WRITE_MUST, (struct bytes){0});
     effect = support_room_next(room, EFFECT_STORE);
     assert_memory_equal(effect->is.write.key, "member/abcd00", 13);
     assert_int_equal(effect->is.write.value.size, 0);

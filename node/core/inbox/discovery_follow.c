@@ -21,6 +21,14 @@
 
 #include <string.h>
 
+static bool is_among(const struct address *address, const struct address *addresses, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (address_equal(address, &addresses[i]))
+            return true;
+    return false;
+}
+
 // Who is well known where it is only looks for others; and an echo of an old beacon is worth nothing.
 static bool is_needed(const struct core *core, const struct beacon *beacon, const struct address *from)
 {
@@ -56,20 +64,14 @@ void discovery_heard(struct core *core, const struct address *from, struct bytes
         discovery->answered_count == DISCOVERY_ANSWER_COUNT_MAX)
         return;
     discovery->answered_count++;
+    if (is_own && is_among(from, core->self.addresses, core->self.address_count))
+        return;
     if (is_own)
         twin_called(core, from);
     else if (!directory_find(&core->self.directory, &beacon.sender))
         call_back(core, from);
     else
         peers_ask(&core->net, &beacon.sender, from);
-}
-
-static bool is_among(const struct address *address, const struct address *addresses, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (address_equal(address, &addresses[i]))
-            return true;
-    return false;
 }
 
 static void say_where(struct core *core)

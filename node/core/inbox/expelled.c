@@ -26,7 +26,7 @@
 enum { EXPELLED_PROOF_BYTES_MAX = 48 * 1024 };
 
 struct proof {
-    struct bytes items[MESSAGE_LIST_MAX]; // the last come first
+    struct bytes items[MESSAGE_LIST_MAX]; // filled from the end
     size_t count, bytes;
 };
 
@@ -34,27 +34,21 @@ static void add(struct proof *proof, struct bytes record)
 {
     if (proof->count == MESSAGE_LIST_MAX || proof->bytes + record.size + 4 > EXPELLED_PROOF_BYTES_MAX)
         return;
-    proof->items[proof->count++] = record;
+    proof->items[MESSAGE_LIST_MAX - ++proof->count] = record;
     proof->bytes += record.size + 4;
 }
 
 // Its expulsion, and of the authority log the newest entries: who was away may not know the operator yet.
 static struct buffer prove(const struct core *core, const struct directory_node *node)
 {
-    struct proof *proof = base_alloc(1, sizeof *proof);
+    struct proof proof = {0};
     struct buffer body = {0};
     for (const struct directory_record *record = node->records; record; record = record->next)
         if (record->is_expelling)
-            add(proof, directory_record_bytes(record));
+            add(&proof, directory_record_bytes(record));
     for (size_t i = core->self.authority.entry_count; i-- > 0;)
-        add(proof, buffer_view(&core->self.authority.entries[i]->envelope));
-    for (size_t i = 0, last = proof->count; i + 1 < last--; i++) {
-        struct bytes swapped = proof->items[i];
-        proof->items[i] = proof->items[last];
-        proof->items[last] = swapped;
-    }
-    message_list_encode(proof->items, proof->count, &body);
-    free(proof);
+        add(&proof, buffer_view(&core->self.authority.entries[i]->envelope));
+    message_list_encode(proof.items + MESSAGE_LIST_MAX - proof.count, proof.count, &body);
     return body;
 }
 
@@ -75,7 +69,7 @@ static void part_from(struct core *core, const struct directory_node *node)
     }
     story_add(&core->self, NULL, NULL, "node %s was expelled", node->name);
     gossip_expel(core->fleet.gossip, &node->id);
-    fleet_forget_member(&core->fleet, &node->id);
+    fleet_write_member(&core->fleet, &node->id, EFFECT_WRITE_MUST, (struct bytes){0});
     sync_forget(&core->net, &node->id);
 }
 
@@ -97,9 +91,7 @@ void expelled_follow(struct core *core)
             member->state != MEMBERS_LEFT)
             part_from(core, node);
     }
-    for (size_t i = 0; i < core->jobs.count; i++)
-        if (fleet_is_expelled(&core->fleet, &core->jobs.items[i]->tenure.promised.node))
-            tenure_void(&core->jobs.items[i]->tenure);
-    if (!core->self.is_expelled && fleet_is_expelled_self(&core->fleet))
+    takeover_recheck(&core->takeovers);
+    if (!core->self.is_expelled && fleet_is_expelled(&core->fleet, &core->self.id))
         stop_here(core);
 }

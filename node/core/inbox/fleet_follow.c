@@ -72,14 +72,12 @@ static void tell_gossip(struct core *core)
     fleet->table_generation = core->self.table.generation;
     fleet->told_directory_generation = core->self.directory.generation;
     fleet->told_event_generation = core->self.events.generation;
-    struct hash table = table_fingerprint(&core->self.table),
-                directory = directory_fingerprint(&core->self.directory);
-    struct hash events = event_set_fingerprint(&core->self.events);
+    const struct hash parts[] = {table_fingerprint(&core->self.table),
+                                 directory_fingerprint(&core->self.directory),
+                                 event_set_fingerprint(&core->self.events)};
     struct hasher hasher;
     hasher_start(&hasher, "katydid-both-1");
-    hasher_add(&hasher, table.b, sizeof table.b);
-    hasher_add(&hasher, directory.b, sizeof directory.b);
-    hasher_add(&hasher, events.b, sizeof events.b);
+    hasher_add(&hasher, parts, sizeof parts);
     struct hash both = hasher_finish(&hasher);
     struct packet_fingerprint fingerprint;
     memcpy(fingerprint.b, both.b, sizeof fingerprint.b);
@@ -101,13 +99,12 @@ void fleet_advance(struct core *core, uint64_t gap_ms)
 
 static void sign_alive(struct core *core, uint64_t incarnation)
 {
-    struct buffer envelope = {0};
+    struct buffer body = {0}, envelope = {0};
     const struct member_alive alive = fleet_describe_self(&core->fleet, incarnation);
-    fleet_sign(&core->fleet, &alive, &envelope);
-    const struct gossip_record record = {
-        .signer = core->self.id, .envelope = buffer_view(&envelope), .vouched_ms = GOSSIP_NOT_VOUCHED};
+    member_alive_encode(&alive, &body);
+    const struct gossip_record record = fleet_sign(&core->fleet, ENVELOPE_ALIVE, &body, &envelope);
     (void)gossip_add_alive(core->fleet.gossip, &record, &alive);
-    twin_spoke(core, buffer_view(&envelope));
+    twin_spoke(core, record.envelope);
     buffer_deinit(&envelope);
 }
 
@@ -115,12 +112,9 @@ static void sign_suspicion(struct core *core, const struct member_suspicion *sus
 {
     struct buffer body = {0}, envelope = {0};
     member_suspicion_encode(suspicion, &body);
-    envelope_sign(&core->self.signer, ENVELOPE_SUSPICION, buffer_view(&body), &envelope);
-    const struct gossip_record record = {
-        .signer = core->self.id, .envelope = buffer_view(&envelope), .vouched_ms = GOSSIP_NOT_VOUCHED};
+    const struct gossip_record record = fleet_sign(&core->fleet, ENVELOPE_SUSPICION, &body, &envelope);
     (void)gossip_add_suspicion(core->fleet.gossip, &record, suspicion);
     buffer_deinit(&envelope);
-    buffer_deinit(&body);
 }
 
 static void follow_directory(struct core *core)
@@ -239,11 +233,9 @@ static void perform(struct core *core, const struct gossip_output *output)
     case GOSSIP_SIGN_ALIVE:
         sign_alive(core, output->incarnation);
         return;
-    case GOSSIP_SIGN_SUSPICION: {
-        struct member_suspicion suspicion = output->suspicion;
-        sign_suspicion(core, &suspicion);
+    case GOSSIP_SIGN_SUSPICION:
+        sign_suspicion(core, &output->suspicion);
         return;
-    }
     case GOSSIP_DELIVER:
         deliver(core, output);
         return;

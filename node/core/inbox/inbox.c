@@ -42,6 +42,23 @@
 
 // --- datagrams ---
 
+// Somebody has opened what this node sealed, so its keys are known.
+static void met(struct core *core, const struct node_id *node)
+{
+    if (!core->net.peers.is_known)
+        sync_met_first(&core->net, node);
+    core->net.peers.is_known = true;
+}
+
+// A packet of membership that came over a stream.
+static void probed(struct core *core, const struct node_id *from, struct bytes packet)
+{
+    if (!core->fleet.gossip || packet.size > LIMIT_DATAGRAM_SIZE_MAX)
+        return;
+    met(core, from);
+    gossip_receive_stream(core->fleet.gossip, from, packet);
+}
+
 void inbox_datagram(struct core *core, const struct address *from, struct bytes packet)
 {
     struct datagram_received received;
@@ -54,35 +71,20 @@ void inbox_datagram(struct core *core, const struct address *from, struct bytes 
         return;
     }
     random_fill(&core->self.random, &nonce, sizeof nonce);
-    int outcome = datagram_receive(&core->net.peers.local, packet, &nonce, &out, &received);
-    if (outcome) {
+    if (datagram_receive(&core->net.peers.local, packet, &nonce, &out, &received)) {
         core->self.rejected++;
+    } else if (received.kind == DATAGRAM_QUESTION) {
+        peers_send_packet(&core->net, from, &out);
     } else {
         struct peers_peer *peer = CONTAINER_OF(received.peer, struct peers_peer, datagram);
-        if (received.kind == DATAGRAM_QUESTION)
-            peers_send_packet(&core->net, from, &out);
-        else if (received.kind == DATAGRAM_ANSWER)
+        if (received.kind == DATAGRAM_ANSWER)
             gossip_add_contact(core->fleet.gossip, &peer->datagram.id, from);
         else
             gossip_receive(core->fleet.gossip, &peer->datagram.id, from, buffer_view(&out));
-        if (received.kind != DATAGRAM_QUESTION)
-            peers_flush_waiting(&core->net, peer, from);
-        if (received.kind != DATAGRAM_QUESTION && !core->net.peers.is_known)
-            sync_met_first(&core->net, &peer->datagram.id);
-        core->net.peers.is_known |= received.kind != DATAGRAM_QUESTION;
+        peers_flush_waiting(&core->net, peer, from);
+        met(core, &peer->datagram.id);
     }
     buffer_deinit(&out);
-}
-
-// A packet of membership that came over a stream.
-static void probed(struct core *core, const struct node_id *from, struct bytes packet)
-{
-    if (!core->fleet.gossip || packet.size > LIMIT_DATAGRAM_SIZE_MAX)
-        return;
-    if (!core->net.peers.is_known)
-        sync_met_first(&core->net, from);
-    core->net.peers.is_known = true;
-    gossip_receive_stream(core->fleet.gossip, from, packet);
 }
 
 // --- bytes by way of a third (transport/detour.h) ---
@@ -204,19 +206,6 @@ static bool has_to_wait(const struct core *core, const struct link *link, uint8_
            (type == MESSAGE_ASK && ask_is_busy(&core->intake, &link->node));
 }
 
-static bool request_queue_take(struct core *core, struct link *link, const struct stream_event *message,
-                               bool *ret_is_too_much)
-{
-    *ret_is_too_much = false;
-    if (!is_question(message->type) || (!link->requests.size && !has_to_wait(core, link, message->type)))
-        return false;
-    buffer_add_u8(&link->requests, message->type);
-    buffer_add_u32(&link->requests, (uint32_t)message->payload.size);
-    buffer_add(&link->requests, message->payload.data, message->payload.size);
-    *ret_is_too_much = link->requests.size > INBOX_WAITING_SIZE_MAX;
-    return true;
-}
-
 static void serve(struct core *core, struct link *link)
 {
     struct reader reader;
@@ -265,8 +254,7 @@ static void opened(struct core *core, struct link *link)
     reader_init(&reader, buffer_view(&link->waiting));
     while (reader.rest.size) {
         uint8_t type = reader_u8(&reader);
-        uint32_t size = reader_u32(&reader);
-        if (stream_send(&link->stream, type, reader_bytes(&reader, size)))
+        if (stream_send(&link->stream, type, reader_bytes(&reader, reader_u32(&reader))))
             break;
     }
     buffer_clear(&link->waiting);
@@ -318,12 +306,11 @@ static bool answered(struct core *core, struct link *link, const struct public_k
     if (!node || node->is_revoked)
         return false;
     struct buffer payload = introduce(core, link);
-    int outcome = stream_confirm(&link->stream, buffer_view(&payload));
+    bool is_confirmed = stream_confirm(&link->stream, buffer_view(&payload)) == 0;
     buffer_deinit(&payload);
-    if (outcome)
-        return false;
-    opened(core, link);
-    return true;
+    if (is_confirmed)
+        opened(core, link);
+    return is_confirmed;
 }
 
 // Somebody who called has proved its datagram key and says which node it is.
@@ -352,18 +339,16 @@ static bool called(struct core *core, struct link *link, const struct stream_eve
     return true;
 }
 
-// Detours in detours could come back to a link that is being heard.
-static bool heard(struct core *core, struct link *link, const struct stream_event *event)
+// False: the link is to be given up.
+static bool take_message(struct core *core, struct link *link, uint8_t type, struct bytes body)
 {
-    bool is_too_much = false;
-    if (request_queue_take(core, link, event, &is_too_much)) {
-        core->self.rejected += is_too_much;
-        return !is_too_much;
+    if (is_question(type) && (link->requests.size || has_to_wait(core, link, type))) {
+        links_enqueue(&link->requests, type, body);
+        return link->requests.size <= INBOX_WAITING_SIZE_MAX;
     }
-    bool is_taken = !(event->type == MESSAGE_DETOUR && links_is_detour(link)) &&
-                    hand_on(core, &link->node, event->type, event->payload);
-    core->self.rejected += !is_taken;
-    return is_taken;
+    if (type == MESSAGE_DETOUR && links_is_detour(link))
+        return false; // detours in detours could come back to a link that is being heard
+    return hand_on(core, &link->node, type, body);
 }
 
 static bool handle(struct core *core, struct link *link, const struct stream_event *event)
@@ -382,7 +367,10 @@ static bool handle(struct core *core, struct link *link, const struct stream_eve
         link->used_ms = core->self.now_ms;
         if (link->is_joining)
             return door_frame(&core->intake, link, event->type, event->payload);
-        return heard(core, link, event);
+        if (take_message(core, link, event->type, event->payload))
+            return true;
+        core->self.rejected++;
+        return false;
     case STREAM_EVENT_BROKEN:
         core->self.rejected++;
         return false;

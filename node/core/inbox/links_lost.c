@@ -7,12 +7,6 @@
 #include "node/core/transport/net.h"
 #include "proto/ids.h"
 
-// The last link to it is gone.
-static void disconnected(struct core *core, const struct node_id *node)
-{
-    told_disconnected(&core->api, node);
-}
-
 void links_closed(struct core *core, uint64_t id)
 {
     struct link *link = links_find(&core->net, id);
@@ -20,8 +14,8 @@ void links_closed(struct core *core, uint64_t id)
         return;
     struct node_id node = link->node;
     links_forget(&core->net, link);
-    if (!node_id_is_zero(&node) && !links_find_node(&core->net, &node))
-        disconnected(core, &node);
+    if (!node_id_is_zero(&node) && !links_find_node(&core->net, &node)) // it was the last
+        told_disconnected(&core->api, &node);
 }
 
 void links_drop(struct core *core, const struct node_id *node)
@@ -30,7 +24,7 @@ void links_drop(struct core *core, const struct node_id *node)
         if (node_id_equal(&core->net.links.items[i]->node, node) ||
             node_id_equal(&core->net.links.items[i]->via, node))
             links_give_up(&core->net, core->net.links.items[i]);
-    disconnected(core, node);
+    told_disconnected(&core->api, node);
 }
 
 void links_drop_all(struct core *core)

@@ -43,6 +43,13 @@ static bool decode(struct bytes bytes, struct arena *arena, struct member_alive 
            member_alive_decode(envelope.body, arena, ret_alive) == 0;
 }
 
+static void store(struct core *core, const char *key, struct bytes value)
+{
+    const struct effect_write write = {
+        .kind = EFFECT_WRITE_META, .class = EFFECT_WRITE_MUST, .key = key, .value = value};
+    outbox_write(&core->self.outbox, &write);
+}
+
 static void speak_above(struct core *core, uint64_t generation)
 {
     struct buffer value = {0};
@@ -50,11 +57,7 @@ static void speak_above(struct core *core, uint64_t generation)
     core->fleet.twin.said_ms = core->self.now_ms;
     core->fleet.twin.is_untold = true;
     buffer_add_u64(&value, core->self.spoken);
-    const struct effect_write write = {.kind = EFFECT_WRITE_META,
-                                       .class = EFFECT_WRITE_MUST,
-                                       .key = MEMBER_GENERATION_META,
-                                       .value = buffer_view(&value)};
-    outbox_write(&core->self.outbox, &write);
+    store(core, MEMBER_GENERATION_META, buffer_view(&value));
     buffer_deinit(&value);
     gossip_refute(core->fleet.gossip);
 }
@@ -70,10 +73,7 @@ static void say(struct core *core, enum saying saying)
 
 void twin_called(struct core *core, const struct address *from)
 {
-    bool is_own = false;
-    for (size_t i = 0; i < core->self.address_count; i++)
-        is_own |= address_equal(&core->self.addresses[i], from);
-    if (is_own || core->fleet.twin.heard_ms || fleet_is_out(&core->fleet) || !core->self.is_ready)
+    if (core->fleet.twin.heard_ms || fleet_is_out(&core->fleet) || !core->self.is_ready)
         return;
     core->fleet.twin.address = *from;
     say(core, SAYS_CLAIM);
@@ -104,16 +104,6 @@ static bool is_senior(const struct core *core, const struct member_alive *other)
     return own_ms > other->speaking_ms;
 }
 
-// A copy that begins anew would else start what is due before it hears the other.
-static void write_aside(struct core *core, const char *address)
-{
-    const struct effect_write write = {.kind = EFFECT_WRITE_META,
-                                       .class = EFFECT_WRITE_MUST,
-                                       .key = TWIN_META,
-                                       .value = bytes_of(address, strlen(address))};
-    outbox_write(&core->self.outbox, &write);
-}
-
 void twin_load(struct core *core, struct bytes value)
 {
     struct twin *twin = &core->fleet.twin;
@@ -136,7 +126,8 @@ static void stand_aside(struct core *core, const struct member_alive *other)
     twin->heard_ms = core->self.now_ms;
     twin->ask_ms = core->self.now_ms; // so that it knows of this copy, and what ran here
     address_print(&twin->address, address);
-    write_aside(core, address);
+    // A copy that begins anew would else start what is due before it hears the other.
+    store(core, TWIN_META, bytes_of_text(address));
     outbox_notice(&core->self.outbox, EFFECT_ERROR,
                   "this is a copy of %s, which lives at %s: it stands aside and starts nothing",
                   fleet_node_name(&core->fleet, &core->self.id), address);
@@ -150,7 +141,7 @@ static void stand_aside(struct core *core, const struct member_alive *other)
 static void go_on(struct core *core, uint64_t generation)
 {
     core->fleet.twin = (struct twin){.speaking_ms = core->self.now_ms};
-    write_aside(core, "");
+    store(core, TWIN_META, bytes_of_text(""));
     outbox_notice(&core->self.outbox, EFFECT_WARNING,
                   "the node this was a copy of is gone: it goes on in its place");
     story_add(&core->self, NULL, NULL, "goes on as the node: the one it was a copy of is gone");

@@ -39,7 +39,7 @@ void twin_spoke(struct core *core, struct bytes envelope);
 // An alive record of this node's key by another process, at least as new as our own; or a leave record, which
 // this process never signed.
 void twin_heard(struct core *core, struct bytes envelope);
-// A beacon of this node's key from there, maybe an echo of our own.
+// A beacon of this node's key from an address that is not its own; maybe an echo all the same.
 void twin_called(struct core *core, const struct address *from);
 // What the other end of a stream says that proved to have our own key. False: all is said.
 bool twin_received(struct core *core, struct bytes body);

@@ -50,19 +50,22 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
     return alive;
 }
 
-void fleet_sign(struct fleet *fleet, const struct member_alive *alive, struct buffer *out)
+struct gossip_record fleet_sign(struct fleet *fleet, enum envelope_kind kind, struct buffer *body,
+                                struct buffer *out)
 {
-    struct buffer body = {0};
-    member_alive_encode(alive, &body);
-    envelope_sign(&fleet->self->signer, ENVELOPE_ALIVE, buffer_view(&body), out);
-    buffer_deinit(&body);
+    envelope_sign(&fleet->self->signer, kind, buffer_view(body), out);
+    buffer_deinit(body);
+    return (struct gossip_record){
+        .signer = fleet->self->id, .envelope = buffer_view(out), .vouched_ms = GOSSIP_NOT_VOUCHED};
 }
 
 void fleet_sign_self(struct fleet *fleet, struct buffer *out)
 {
     const struct members_node *self = gossip_find(fleet->gossip, &fleet->self->id);
     const struct member_alive alive = fleet_describe_self(fleet, self->incarnation);
-    fleet_sign(fleet, &alive, out);
+    struct buffer body = {0};
+    member_alive_encode(&alive, &body);
+    (void)fleet_sign(fleet, ENVELOPE_ALIVE, &body, out);
 }
 
 void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes envelope,
@@ -94,11 +97,6 @@ void fleet_write_member(struct fleet *fleet, const struct node_id *id, enum effe
     outbox_write(&fleet->self->outbox, &write);
 }
 
-void fleet_forget_member(struct fleet *fleet, const struct node_id *id)
-{
-    fleet_write_member(fleet, id, EFFECT_WRITE_MUST, (struct bytes){0});
-}
-
 void fleet_leave(struct fleet *fleet)
 {
     const struct members_node *self = gossip_find(fleet->gossip, &fleet->self->id);
@@ -106,12 +104,9 @@ void fleet_leave(struct fleet *fleet)
                                        .incarnation = self->incarnation + 1};
     struct buffer body = {0}, envelope = {0};
     member_leave_encode(&leave, &body);
-    envelope_sign(&fleet->self->signer, ENVELOPE_LEAVE, buffer_view(&body), &envelope);
-    const struct gossip_record record = {
-        .signer = fleet->self->id, .envelope = buffer_view(&envelope), .vouched_ms = GOSSIP_NOT_VOUCHED};
+    const struct gossip_record record = fleet_sign(fleet, ENVELOPE_LEAVE, &body, &envelope);
     (void)gossip_add_leave(fleet->gossip, &record, &leave);
     buffer_deinit(&envelope);
-    buffer_deinit(&body);
 }
 
 void fleet_dirty(struct fleet *fleet)
@@ -200,12 +195,10 @@ bool fleet_take_record(struct fleet *fleet, struct bytes bytes, struct gossip_re
         return true;
     bool is_known = is_verified(record, member, &envelope);
     fleet->self->effort.signatures += !is_known;
-    if (node->is_revoked ||
-        (!is_known && envelope_verify(&envelope, &fleet->self->fleet, &node->key, NULL))) {
+    if (node->is_revoked || (!is_known && envelope_verify(&envelope, &fleet->self->fleet, &node->key, NULL)))
         fleet->self->rejected++;
-        return true;
-    }
-    take_member(fleet, &envelope, record);
+    else
+        take_member(fleet, &envelope, record);
     return true;
 }
 

@@ -13,6 +13,7 @@
 #include "proto/address.h"
 #include "proto/base.h"
 #include "proto/bytes.h"
+#include "proto/envelope.h"
 #include "proto/limits.h"
 #include "proto/member.h"
 
@@ -57,7 +58,6 @@ enum fleet_state {
 
 // --- this node ---
 
-bool fleet_is_expelled_self(const struct fleet *fleet);
 bool fleet_is_out(const struct fleet *fleet); // expelled, or a copy that stands aside: silent, starts nothing
 // Drained, a full or broken disk, or a runner that starts none: no.
 bool fleet_takes_work(const struct fleet *fleet);
@@ -117,7 +117,9 @@ void fleet_dirty(struct fleet *fleet); // something that ownership depends on ha
 void fleet_leave(struct fleet *fleet); // signs that this node goes for good, and tells it
 // What the alive record of this node has to say now. To be signed at once: it points to the node's addresses.
 struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t incarnation);
-void fleet_sign(struct fleet *fleet, const struct member_alive *alive, struct buffer *out);
+// Appends the envelope to `out` and frees the body. Returns `out` as gossip takes it.
+struct gossip_record fleet_sign(struct fleet *fleet, enum envelope_kind kind, struct buffer *body,
+                                struct buffer *out);
 void fleet_sign_self(struct fleet *fleet, struct buffer *out); // an alive record as of now, for a twin alone
 // A record that is new here: tell it on. `from`: who told us, NULL nobody.
 void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes envelope,
@@ -134,8 +136,8 @@ void fleet_unsent(struct fleet *fleet, const struct address *to);
 
 // What a member last said of itself is kept on disk, so that after a start it is known where it was.
 void fleet_load_member(struct fleet *fleet, struct bytes envelope); // while the disk is read
+// An empty record: it is forgotten.
 void fleet_write_member(struct fleet *fleet, const struct node_id *id, enum effect_write_class class,
                         struct bytes record);
-void fleet_forget_member(struct fleet *fleet, const struct node_id *id);
 
 #endif

@@ -22,11 +22,6 @@ bool fleet_is_expelled(const struct fleet *fleet, const struct node_id *id)
     return node && node->is_revoked;
 }
 
-bool fleet_is_expelled_self(const struct fleet *fleet)
-{
-    return fleet_is_expelled(fleet, &fleet->self->id);
-}
-
 enum fleet_state fleet_state_of(const struct fleet *fleet, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(fleet->gossip, id);
@@ -131,13 +126,6 @@ bool fleet_is_starting(const struct fleet *fleet)
     return fleet->gossip && introducer_is_rush(fleet->gossip);
 }
 
-// Unheard, and asked a moment ago.
-static bool is_awaited(const struct fleet *fleet, const struct node_id *id)
-{
-    const struct members_node *member = gossip_find(fleet->gossip, id);
-    return member && gossip_is_awaited(fleet->gossip, member);
-}
-
 size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id *ids, size_t room)
 {
     size_t count = 0;
@@ -168,20 +156,11 @@ bool fleet_takes_work(const struct fleet *fleet)
 
 bool fleet_is_gone(const struct fleet *fleet, const struct node_id *id)
 {
-    const struct directory_node *node = directory_find(&fleet->self->directory, id);
-    if (node && node->is_revoked)
-        return true;
-    switch (fleet_state_of(fleet, id)) {
-    case FLEET_DEAD:
-    case FLEET_LEFT:
-        return true;
-    case FLEET_UNHEARD:
-        return fleet_is_settled(fleet) && !is_awaited(fleet, id);
-    case FLEET_ALIVE:
-    case FLEET_SUSPECT:
-        return false;
-    }
-    return false;
+    enum fleet_state state = fleet_state_of(fleet, id);
+    if (state != FLEET_UNHEARD)
+        return state == FLEET_DEAD || state == FLEET_LEFT;
+    const struct members_node *member = gossip_find(fleet->gossip, id);
+    return fleet_is_settled(fleet) && !(member && gossip_is_awaited(fleet->gossip, member));
 }
 
 uint64_t fleet_returning_ms(const struct fleet *fleet)
@@ -203,29 +182,18 @@ const char *fleet_node_name(const struct fleet *fleet, const struct node_id *id)
 
 static enum control_state state_of(const struct fleet *fleet, const struct node_id *id)
 {
-    if (node_id_equal(id, &fleet->self->id))
-        return CONTROL_ALIVE;
-    switch (fleet_state_of(fleet, id)) {
-    case FLEET_ALIVE:
-        return CONTROL_ALIVE;
-    case FLEET_SUSPECT:
-        return CONTROL_SUSPECT;
-    case FLEET_LEFT:
-        return CONTROL_LEFT;
-    case FLEET_DEAD:
-        return CONTROL_DEAD;
-    case FLEET_UNHEARD:
-        return CONTROL_UNHEARD;
-    }
-    return CONTROL_UNHEARD;
+    static const enum control_state states[] = {
+        [FLEET_UNHEARD] = CONTROL_UNHEARD, [FLEET_ALIVE] = CONTROL_ALIVE, [FLEET_SUSPECT] = CONTROL_SUSPECT,
+        [FLEET_DEAD] = CONTROL_DEAD,       [FLEET_LEFT] = CONTROL_LEFT,
+    };
+    return node_id_equal(id, &fleet->self->id) ? CONTROL_ALIVE : states[fleet_state_of(fleet, id)];
 }
 
-static bool is_gone(enum control_state state)
+static bool is_absent(enum control_state state)
 {
     return state == CONTROL_LEFT || state == CONTROL_UNHEARD;
 }
 
-// Of several that had the name, who is here has it now.
 bool fleet_find_node(const struct fleet *fleet, const char *name, struct node_id *ret_id)
 {
     bool is_found = false, is_here = false;
@@ -235,7 +203,7 @@ bool fleet_find_node(const struct fleet *fleet, const char *name, struct node_id
             continue;
         *ret_id = node->id;
         is_found = true;
-        is_here = !is_gone(state_of(fleet, &node->id));
+        is_here = !is_absent(state_of(fleet, &node->id));
     }
     return is_found;
 }
@@ -245,7 +213,7 @@ bool fleet_is_history(const struct fleet *fleet, const struct directory_node *no
     enum control_state state = state_of(fleet, &node->id);
     bool is_forgotten = state == CONTROL_UNHEARD && !gossip_find(fleet->gossip, &node->id) &&
                         fleet->self->wall_ms - node->admitted_ms > AWAITED_MS;
-    return is_gone(state) && (node->has_lost_name || is_forgotten);
+    return is_absent(state) && (node->has_lost_name || is_forgotten);
 }
 
 static void show_self(const struct fleet *fleet, struct control_member *member,
@@ -253,7 +221,6 @@ static void show_self(const struct fleet *fleet, struct control_member *member,
 {
     if (fleet->self->address_count)
         address_print(&fleet->self->addresses[0], address);
-    member->state = CONTROL_ALIVE;
     member->self = true;
     member->isolated = fleet_is_isolated(fleet);
     member->takes_work = fleet_takes_work(fleet);

@@ -59,20 +59,20 @@ uint64_t discovery_deadline_ms(const struct net *net)
 
 // --- beacons ---
 
-static void seal(struct net *net, bool is_lonely, struct buffer *out)
+static void call(struct net *net, const struct address *address, bool is_lonely)
 {
     struct datagram_nonce nonce;
+    struct buffer packet = {0};
     const struct beacon beacon = {net->self->id, is_lonely};
     random_fill(&net->self->random, &nonce, sizeof nonce);
-    beacon_seal(&beacon, net->discovery.key, &nonce, out);
+    beacon_seal(&beacon, net->discovery.key, &nonce, &packet);
+    outbox_datagram(&net->self->outbox, address, buffer_view(&packet));
+    buffer_deinit(&packet);
 }
 
 void discovery_call(struct net *net, const struct address *address)
 {
-    struct buffer packet = {0};
-    seal(net, is_alone(net), &packet);
-    outbox_datagram(&net->self->outbox, address, buffer_view(&packet));
-    buffer_deinit(&packet);
+    call(net, address, is_alone(net));
 }
 
 // The others listen on the ports they had; who has never talked to any tries its own.
@@ -97,13 +97,8 @@ static void call_links(struct net *net, bool is_lonely)
 {
     uint16_t ports[DISCOVERY_PORT_COUNT_MAX];
     size_t count = find_ports(net, ports);
-    for (size_t i = 0; i < count; i++) {
-        const struct address everybody = {.port = ports[i]};
-        struct buffer packet = {0};
-        seal(net, is_lonely, &packet);
-        outbox_datagram(&net->self->outbox, &everybody, buffer_view(&packet));
-        buffer_deinit(&packet);
-    }
+    for (size_t i = 0; i < count; i++)
+        call(net, &(struct address){.port = ports[i]}, is_lonely); // everybody
 }
 
 // One after another, of all members; who is there now may be another than who was.

@@ -21,14 +21,10 @@ const struct directory_record *
 door_guests_next_record(const struct net *net, const struct directory_record *last, enum envelope_kind kind)
 {
     const struct tree *records = &net->self->directory.records;
-    const struct tree_node *node = last ? tree_find_after(records, &last->id) : tree_find_first(records);
-    for (; node;
-         node = tree_find_after(records, &((const struct directory_record *)(const void *)node)->id)) {
-        const struct directory_record *record = (const struct directory_record *)(const void *)node;
-        if (record->kind == kind)
-            return record;
-    }
-    return NULL;
+    do // its node is the first member of a record
+        last = (const void *)(last ? tree_find_after(records, &last->id) : tree_find_first(records));
+    while (last && last->kind != kind);
+    return last;
 }
 
 // One that lets nobody in takes those for the same token back.

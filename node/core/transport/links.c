@@ -103,8 +103,6 @@ void links_give_up(struct net *net, struct link *link)
 
 struct link *links_add(struct net *net, uint64_t id, bool initiator)
 {
-    struct links *links = &net->links;
-    GROW(links->items, links->count + 1, links->capacity);
     struct link *link = base_alloc(1, sizeof *link);
     struct stream_options options = {
         .initiator = initiator, .purpose = STREAM_PEER, .fleet = net->self->fleet};
@@ -114,7 +112,7 @@ struct link *links_add(struct net *net, uint64_t id, bool initiator)
     link->is_accepted = !initiator;
     link->opened_ms = link->used_ms = net->self->now_ms;
     stream_init(&link->stream, &options);
-    links->items[links->count++] = link;
+    *APPEND(net->links.items, net->links.count, net->links.capacity) = link;
     return link;
 }
 
@@ -185,11 +183,10 @@ static struct link *open_at(struct net *net, const struct node_id *node, const s
 static struct link *open_link(struct net *net, const struct node_id *node)
 {
     struct address address;
-    bool is_twin = node_id_equal(node, &net->self->id);
-    if (is_twin)
-        address = net->fleet->twin.address;
-    else if (fleet_is_out(net->fleet) || !fleet_address(net->fleet, node, &address) ||
-             !directory_find(&net->self->directory, node))
+    if (node_id_equal(node, &net->self->id))
+        return open_at(net, node, &net->fleet->twin.address);
+    if (fleet_is_out(net->fleet) || !fleet_address(net->fleet, node, &address) ||
+        !directory_find(&net->self->directory, node))
         return NULL;
     return open_at(net, node, &address);
 }
@@ -213,6 +210,13 @@ struct link *links_detour(struct net *net, const struct link *shape)
     return link;
 }
 
+void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body)
+{
+    buffer_add_u8(queue, type);
+    buffer_add_u32(queue, (uint32_t)body.size);
+    buffer_add(queue, body.data, body.size);
+}
+
 // Over this link, or a new one where there is none.
 static bool send(struct net *net, struct link *link, const struct node_id *node, enum message_type type,
                  struct bytes body)
@@ -227,9 +231,7 @@ static bool send(struct net *net, struct link *link, const struct node_id *node,
         links_write(net, link);
         return true;
     }
-    buffer_add_u8(&link->waiting, (uint8_t)type);
-    buffer_add_u32(&link->waiting, (uint32_t)body.size);
-    buffer_add(&link->waiting, body.data, body.size);
+    links_enqueue(&link->waiting, (uint8_t)type, body);
     if (link->waiting.size <= LINKS_WAITING_BYTES_MAX)
         return true;
     links_give_up(net, link);

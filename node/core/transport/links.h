@@ -87,6 +87,7 @@ void links_forget(struct net *net, struct link *link);  // the same of one whose
 void links_drained(struct net *net, uint64_t id);       // all that was written has gone out
 // So much was written that the peer has to read first. Over a detour that counts on the link it goes by.
 bool links_is_full(const struct net *net, const struct link *link);
+void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body); // to `requests` or `waiting`
 
 bool links_is_detour(const struct link *link);
 // A link by way of a third, in the shape of this one: `node` where we call, `far`, `via`, `channel` where it

@@ -50,15 +50,19 @@ struct batch {
     size_t count, bytes;
 };
 
+static void send_repair(struct net *net, const struct node_id *to, enum message_type type,
+                        const struct buffer *body)
+{
+    net->sync.repair_bytes += body->size;
+    links_send(net, to, type, buffer_view(body));
+}
+
 static void batch_flush(struct batch *batch)
 {
     struct buffer body = {0};
-    if (!batch->count)
-        return;
-    if (links_unread_size(batch->net, batch->to) < SYNC_UNREAD_SIZE_MAX) {
+    if (batch->count && links_unread_size(batch->net, batch->to) < SYNC_UNREAD_SIZE_MAX) {
         message_list_encode(batch->items, batch->count, &body);
-        batch->net->sync.repair_bytes += body.size;
-        links_send(batch->net, batch->to, MESSAGE_RECORDS, buffer_view(&body));
+        send_repair(batch->net, batch->to, MESSAGE_RECORDS, &body);
         buffer_deinit(&body);
     }
     batch->count = batch->bytes = 0;
@@ -85,17 +89,23 @@ static struct bytes find_record(struct net *net, const struct hash *id)
     return event ? buffer_view(&event->envelope) : (struct bytes){0};
 }
 
+// Those of them that are here.
+static void send_records(struct net *net, const struct node_id *to, const struct record_id *ids, size_t count)
+{
+    struct batch batch = {.net = net, .to = to};
+    for (size_t i = 0; i < count; i++) {
+        struct bytes record = find_record(net, &ids[i].hash);
+        if (record.size)
+            batch_add(&batch, record);
+    }
+    batch_flush(&batch);
+}
+
 static struct reconcile_view view_of(struct net *net, enum sync_topic topic)
 {
     if (topic == SYNC_EVENTS)
         return event_set_live(&net->self->events);
     return topic == SYNC_TABLE ? table_live(&net->self->table) : directory_live(&net->self->directory);
-}
-
-static void send_step(struct net *net, const struct node_id *to, const struct buffer *body)
-{
-    net->sync.repair_bytes += body->size;
-    links_send(net, to, MESSAGE_RECONCILE, buffer_view(body));
 }
 
 void sync_fed(struct net *net, const struct node_id *from, bool is_news)
@@ -124,7 +134,7 @@ static bool is_asked(const struct net *net, const struct node_id *node, enum syn
 // Frees the body.
 static void send_question(struct net *net, const struct node_id *node, struct buffer *body)
 {
-    send_step(net, node, body);
+    send_repair(net, node, MESSAGE_RECONCILE, body);
     struct link *link = links_find_node(net, node);
     if (link)
         link->topics |= 1u << body->data[0];
@@ -188,8 +198,7 @@ static void flush_members(struct net *net, const struct node_id *to, struct buff
 {
     if (links_unread_size(net, to) >= SYNC_UNREAD_SIZE_MAX)
         buffer_clear(body);
-    net->sync.repair_bytes += body->size;
-    links_send(net, to, MESSAGE_MEMBERS, buffer_view(body));
+    send_repair(net, to, MESSAGE_MEMBERS, body);
     buffer_deinit(body);
 }
 
@@ -297,13 +306,11 @@ bool sync_authority_asked(struct net *net, const struct node_id *from, struct by
     uint64_t number = reader_u64(&reader);
     if (!reader_is_done(&reader))
         return false;
-    struct batch *batch = base_alloc(1, sizeof *batch);
-    *batch = (struct batch){.net = net, .to = from};
+    struct batch batch = {.net = net, .to = from};
     for (size_t i = authority_log_index_of(&net->self->authority, number);
          i < net->self->authority.entry_count; i++)
-        batch_add(batch, buffer_view(&net->self->authority.entries[i]->envelope));
-    batch_flush(batch);
-    free(batch);
+        batch_add(&batch, buffer_view(&net->self->authority.entries[i]->envelope));
+    batch_flush(&batch);
     return true;
 }
 
@@ -324,16 +331,9 @@ bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes bo
     buffer_add_u8(&answer, topic);
     int outcome = reconcile_answer(&view, reader.rest, &answer, &lacks);
     if (outcome == 0)
-        send_step(net, from, &answer);
-    struct batch *batch = base_alloc(1, sizeof *batch);
-    *batch = (struct batch){.net = net, .to = from};
-    for (size_t i = 0; outcome != RECONCILE_MALFORMED && i < lacks.count; i++) {
-        struct bytes record = find_record(net, &lacks.ids[i].hash);
-        if (record.size)
-            batch_add(batch, record);
-    }
-    batch_flush(batch);
-    free(batch);
+        send_repair(net, from, MESSAGE_RECONCILE, &answer);
+    if (outcome != RECONCILE_MALFORMED)
+        send_records(net, from, lacks.ids, lacks.count);
     record_queue_deinit(&lacks);
     buffer_deinit(&answer);
     return outcome != RECONCILE_MALFORMED;
@@ -341,9 +341,8 @@ bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes bo
 
 void sync_announced(struct net *net, const struct node_id *from, const struct hash *id)
 {
-    if (find_record(net, id).size)
-        return;
-    links_send(net, from, MESSAGE_WANT, bytes_of(id->b, sizeof id->b));
+    if (!find_record(net, id).size)
+        links_send(net, from, MESSAGE_WANT, bytes_of(id->b, sizeof id->b));
 }
 
 bool sync_wanted(struct net *net, const struct node_id *from, struct bytes body)
@@ -352,15 +351,7 @@ bool sync_wanted(struct net *net, const struct node_id *from, struct bytes body)
     size_t count;
     if (message_ids_decode(body, &ids, &count))
         return false;
-    struct batch *batch = base_alloc(1, sizeof *batch);
-    *batch = (struct batch){.net = net, .to = from};
-    for (size_t i = 0; i < count; i++) {
-        struct bytes record = find_record(net, &ids[i]);
-        if (record.size)
-            batch_add(batch, record);
-    }
-    batch_flush(batch);
-    free(batch);
+    send_records(net, from, (const struct record_id *)ids, count);
     return true;
 }
 
