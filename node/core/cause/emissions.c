@@ -41,13 +41,6 @@ static void say_full(struct causes *causes)
                   causes->self->events.count);
 }
 
-// Jobs look soon: at once, unless they did so a moment ago.
-static void look_soon(struct causes *causes)
-{
-    uint64_t at_ms = MAX_OF(causes->self->now_ms, causes->emissions.looked_ms + EMISSIONS_LOOK_MS);
-    causes_look_at(causes, at_ms);
-}
-
 int emissions_take(struct causes *causes, struct bytes envelope, enum intake_origin origin,
                    struct intake_note *note)
 {
@@ -61,8 +54,9 @@ int emissions_take(struct causes *causes, struct bytes envelope, enum intake_ori
     note->text = event_set_outcome_text(outcome);
     switch (outcome) {
     case 0:
-        if (causes->self->is_ready)
-            look_soon(causes);
+        if (causes->self->is_ready) // jobs look at once, unless they did so a moment ago
+            causes_look_at(causes,
+                           MAX_OF(causes->self->now_ms, causes->emissions.looked_ms + EMISSIONS_LOOK_MS));
         return 0;
     case EVENT_SET_KNOWN:
         return INTAKE_KNOWN;

@@ -17,6 +17,7 @@
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/replication.h"
 #include "node/core/self/outbox.h"
+#include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
 #include "proto/bytes.h"
 #include "proto/definition.h"
@@ -30,9 +31,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define HOUR_MS (3600 * 1000LL)
-#define KEEP_MS (25 * HOUR_MS) // what was claimed may wait for a day
-#define TELL_MS (60 * 1000LL)  // what ended longer ago is no news
+#define KEEP_MS (25 * 3600 * 1000LL) // what was claimed may wait for a day
+#define TELL_MS (60 * 1000LL)        // what ended longer ago is no news
 
 static void item_free(struct ends_item *item)
 {
@@ -337,20 +337,6 @@ static bool find_again(const struct causes *causes, const struct job *job, const
     return false;
 }
 
-static void show_signer(struct causes *causes, const struct node_id *signer)
-{
-    struct record_queue proof = {0};
-    struct record_id id;
-    directory_prove(&causes->self->directory, signer, &proof);
-    while (record_queue_take(&proof, &id)) {
-        const struct frame frame = {
-            .kind = FRAME_RECORD,
-            .data = directory_record_bytes(directory_find_record(&causes->self->directory, &id))};
-        outbox_frame(&causes->self->outbox, &frame);
-    }
-    record_queue_deinit(&proof);
-}
-
 bool ends_show(struct causes *causes, const struct job *job, const struct known_key *key)
 {
     struct ends_view view;
@@ -359,7 +345,7 @@ bool ends_show(struct causes *causes, const struct job *job, const struct known_
     for (size_t i = 0; is_found && i < found.count; i++) {
         const struct ends_item *item = view.items[found.chosen[i]];
         if (!node_id_equal(&item->signer, &causes->self->id))
-            show_signer(causes, &item->signer);
+            runner_feed_node(causes->self, &item->signer);
         const struct frame frame = {.kind = FRAME_SHOW,
                                     .record = key->cause,
                                     .place = (uint8_t)i,

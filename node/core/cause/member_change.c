@@ -1,5 +1,6 @@
 #include "node/core/cause/member_change.h"
 
+#include "proto/base.h"
 #include "proto/definition.h"
 
 struct hash member_change_cause(const struct frame_member *change)
@@ -15,14 +16,8 @@ struct hash member_change_cause(const struct frame_member *change)
 
 const char *member_change_text(uint8_t change)
 {
-    switch (change) {
-    case DEFINITION_MEMBER_JOIN:
-        return "join";
-    case DEFINITION_MEMBER_LEAVE:
-        return "leave";
-    case DEFINITION_MEMBER_DEAD:
-        return "dead";
-    default:
-        return "";
-    }
+    static const char *const texts[] = {[DEFINITION_MEMBER_JOIN] = "join",
+                                        [DEFINITION_MEMBER_LEAVE] = "leave",
+                                        [DEFINITION_MEMBER_DEAD] = "dead"};
+    return TEXT_AT(texts, change, "");
 }

@@ -50,12 +50,6 @@ void ask_deinit(struct intake *intake)
     free(intake->questions);
 }
 
-static void add_peer(struct intake *intake, uint64_t query, const struct node_id *node)
-{
-    struct answers *answers = intake->answers;
-    *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) = (struct ask_peer){query, *node};
-}
-
 // Would a node that cannot be asked have more to tell? Of one job: if it was a keeper of it. One that was
 // away for so long that the membership forgot it does not count.
 static bool may_know_more(const struct intake *intake, const char *name, const struct node_id *id)
@@ -80,6 +74,7 @@ static bool find_owner(struct intake *intake, const struct answer *answer, struc
 
 static size_t ask_all(struct intake *intake, struct answer *answer, const struct message_ask *ask)
 {
+    struct answers *answers = intake->answers;
     struct buffer body = {0};
     size_t asked = 0;
     struct node_id owner;
@@ -95,7 +90,8 @@ static size_t ask_all(struct intake *intake, struct answer *answer, const struct
                 answer_unreachable(answer, node->name);
             continue;
         }
-        add_peer(intake, ask->number, &node->id);
+        *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) =
+            (struct ask_peer){ask->number, node->id};
         links_send(intake->net, &node->id, MESSAGE_ASK, buffer_view(&body));
         asked++;
     }
@@ -248,8 +244,7 @@ static void hold_record(struct intake *intake, struct ask_question *question, co
     if (hash_equal(&question->last, &row->record))
         return;
     make_room(intake, question, row->envelope.size);
-    GROW(question->held, question->held_count + 1, question->held_capacity);
-    question->held[question->held_count++] =
+    *APPEND(question->held, question->held_count, question->held_capacity) =
         bytes_of(base_copy(row->envelope.data, row->envelope.size), row->envelope.size);
     question->last = row->record;
 }

@@ -114,9 +114,8 @@ static bool is_name_refused(struct intake *intake, struct link *link, const stru
     struct node_id by = node_id_of(&request->node_key);
     for (const struct directory_node *node = NULL; (node = directory_next(&intake->self->directory, node));) {
         enum fleet_state state = fleet_state_of(intake->fleet, &node->id);
-        if (strcmp(node->name, request->name) != 0 || node_id_equal(&node->id, &by) || state == FLEET_LEFT)
-            continue;
-        if (state == FLEET_DEAD && request->is_chosen)
+        if (strcmp(node->name, request->name) != 0 || node_id_equal(&node->id, &by) || state == FLEET_LEFT ||
+            (state == FLEET_DEAD && request->is_chosen))
             continue;
         if (state == FLEET_DEAD)
             (void)refuse(intake, link,
@@ -279,25 +278,23 @@ static void add_directory(struct intake *intake, struct batch *batch)
 // Genesis, the authority log, this node, the new one, the others, and of some where they are reached.
 static void hand_over(struct intake *intake, struct link *link, const struct door_guest *guest)
 {
-    struct batch *batch = base_alloc(1, sizeof *batch);
-    batch->link = link;
-    batch_add(batch, buffer_view(&intake->self->authority.genesis_envelope));
+    struct batch batch = {.link = link};
+    batch_add(&batch, buffer_view(&intake->self->authority.genesis_envelope));
     for (size_t i = 0; i < intake->self->authority.entry_count; i++)
-        batch_add(batch, buffer_view(&intake->self->authority.entries[i]->envelope));
-    add_proof(intake, batch, &intake->self->id);
-    add_proof(intake, batch, &guest->node);
-    add_directory(intake, batch);
+        batch_add(&batch, buffer_view(&intake->self->authority.entries[i]->envelope));
+    add_proof(intake, &batch, &intake->self->id);
+    add_proof(intake, &batch, &guest->node);
+    add_directory(intake, &batch);
     const struct members *members = gossip_members(intake->fleet->gossip);
-    add_member(intake, batch, gossip_find(intake->fleet->gossip, &intake->self->id));
+    add_member(intake, &batch, gossip_find(intake->fleet->gossip, &intake->self->id));
     for (size_t i = 0, told = 0; i < members->count && told < DOOR_MEMBER_MAX; i++) {
         if (members_is_self(members, members->nodes[i]) || !members_is_counted(members->nodes[i]))
             continue;
-        add_member(intake, batch, members->nodes[i]);
+        add_member(intake, &batch, members->nodes[i]);
         told++;
     }
-    batch_send(batch);
+    batch_send(&batch);
     (void)!stream_send(&link->stream, JOIN_ADMITTED, bytes_of(guest->admission.hash.b, HASH_SIZE));
-    free(batch);
 }
 
 void door_settled(struct intake *intake)

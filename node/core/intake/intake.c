@@ -32,17 +32,8 @@
 // What proves other nodes it is shown with what they said (runner_feed_node), and has no use for before.
 static bool concerns_runner(uint8_t kind)
 {
-    switch (kind) {
-    case ENVELOPE_AUTHORITY:
-    case ENVELOPE_NODE:
-    case ENVELOPE_DEFINITION:
-    case ENVELOPE_PAUSE:
-    case ENVELOPE_DELETE:
-    case ENVELOPE_ORDER:
-        return true;
-    default:
-        return false;
-    }
+    return kind == ENVELOPE_AUTHORITY || kind == ENVELOPE_NODE || kind == ENVELOPE_DEFINITION ||
+           kind == ENVELOPE_PAUSE || kind == ENVELOPE_DELETE || kind == ENVELOPE_ORDER;
 }
 
 // The first definition of a name replaces none that somebody who broke in here could make the runner start.
@@ -282,14 +273,12 @@ void intake_retry(struct intake *intake)
     while (helped) {
         helped = false;
         for (size_t i = 0; i < sync->waiting_count;) {
-            struct sync_waiting *waiting = &sync->waiting[i];
-            int outcome = retry(intake, waiting);
-            if (outcome == INTAKE_SIGNER_UNKNOWN) {
-                i++;
-                continue;
-            }
+            int outcome = retry(intake, &sync->waiting[i]);
             helped |= outcome == 0;
-            sync_drop_waiting(sync, i);
+            if (outcome == INTAKE_SIGNER_UNKNOWN)
+                i++;
+            else
+                sync_drop_waiting(sync, i);
         }
     }
     sync->is_retrying = false;
@@ -330,17 +319,10 @@ static bool is_introduction(const struct intake *intake, struct bytes record)
     struct envelope envelope;
     if (envelope_parse(record, &envelope))
         return false;
-    switch (envelope.kind) {
-    case ENVELOPE_AUTHORITY:
-    case ENVELOPE_INVITE:
-    case ENVELOPE_ADMISSION:
-    case ENVELOPE_KEYS:
-        return true;
-    case ENVELOPE_NODE:
+    if (envelope.kind == ENVELOPE_NODE)
         return !permission_has_ended(&intake->self->authority, &envelope.signer, intake->self->wall_ms);
-    default:
-        return false;
-    }
+    return envelope.kind == ENVELOPE_AUTHORITY || envelope.kind == ENVELOPE_INVITE ||
+           envelope.kind == ENVELOPE_ADMISSION || envelope.kind == ENVELOPE_KEYS;
 }
 
 void intake_peer_introduction(struct intake *intake, struct bytes payload)

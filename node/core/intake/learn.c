@@ -303,7 +303,6 @@ static void cursor(struct intake *intake, const struct event_row *row)
 
 void learn_row(struct intake *intake, const struct event_row *row)
 {
-    struct job *job;
     intake->self->clock.holds_unborn |= !is_near(intake, row_last_due_ms(row));
     // What others bring back of this node's own word may be from a time that never was, and undone.
     bool is_of_disk = !intake->self->is_ready && is_self(intake, &row->signer);
@@ -312,27 +311,14 @@ void learn_row(struct intake *intake, const struct event_row *row)
     past_learn(intake, row);
     if (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_VERDICT)
         ends_note(intake->causes, row);
-    switch (row->kind) {
-    case EVENT_ROW_CLAIM:
-        if ((job = job_of(intake, &row->is.claim.occurrence, &row->signer)))
-            claim(intake, job, row);
-        return;
-    case EVENT_ROW_RESULT:
-        if ((job = job_of(intake, &row->is.result.occurrence, &row->signer)))
-            result(intake, job, row);
-        return;
-    case EVENT_ROW_VERDICT:
-        if ((job = job_of(intake, &row->is.verdict.occurrence, &row->signer)))
-            verdict(intake, job, row);
-        return;
-    case EVENT_ROW_CURSOR:
+    const struct ledger_occurrence *of = row_occurrence(row);
+    struct job *job = of ? job_of(intake, of, &row->signer) : NULL;
+    if (row->kind == EVENT_ROW_CURSOR)
         cursor(intake, row);
-        return;
-    case EVENT_ROW_RECORD:
-    case EVENT_ROW_SEGMENT:
-    case EVENT_ROW_STORY:
-    case EVENT_ROW_META:
-    case EVENT_ROW_LIST:
-        return;
-    }
+    else if (job && row->kind == EVENT_ROW_CLAIM)
+        claim(intake, job, row);
+    else if (job && row->kind == EVENT_ROW_RESULT)
+        result(intake, job, row);
+    else if (job && row->kind == EVENT_ROW_VERDICT)
+        verdict(intake, job, row);
 }

@@ -98,12 +98,6 @@ static uint64_t store(struct intake *intake, const struct learning *learning, st
     return outbox_write(&intake->self->outbox, &write);
 }
 
-static void add_receipt(struct intake *intake, const struct replication_receipt *receipt)
-{
-    struct replication *keep = &intake->ledger->replication;
-    *APPEND(keep->receipts, keep->receipt_count, keep->receipt_capacity) = *receipt;
-}
-
 // Backpressure: who sends faster than this disk writes is not acknowledged, and offers it again.
 static bool has_room(const struct intake *intake, const struct node_id *from)
 {
@@ -121,6 +115,7 @@ bool ledger_receive(struct intake *intake, const struct node_id *from, struct by
 {
     struct arena arena = {0};
     struct message_list list;
+    struct replication *keep = &intake->ledger->replication;
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
     bool is_kept = intake->self->storage != EVENT_STORAGE_FAILED && has_room(intake, from);
     if (!is_kept)
@@ -139,7 +134,7 @@ bool ledger_receive(struct intake *intake, const struct node_id *from, struct by
                                                     .ticket = learning.is_true
                                                                   ? store(intake, &learning, list.items[i])
                                                                   : intake->self->settled_ticket};
-        add_receipt(intake, &receipt);
+        *APPEND(keep->receipts, keep->receipt_count, keep->receipt_capacity) = receipt;
     }
     // A copy of this node that stands aside told nobody else.
     if (is_well_formed && list.count && node_id_equal(from, &intake->self->id))
@@ -148,33 +143,28 @@ bool ledger_receive(struct intake *intake, const struct node_id *from, struct by
     return is_well_formed;
 }
 
-struct receiving {
-    struct intake *intake;
-    const struct node_id *from;
-};
-
 // Only of who says it itself, and one item a record: a range is kept at once.
 static void receive_item(void *context, const struct event_row *row)
 {
-    const struct receiving *receiving = context;
-    const struct directory_node *node = directory_find(&receiving->intake->self->directory, &row->signer);
+    const struct learning *learning = context;
+    const struct directory_node *node = directory_find(&learning->intake->self->directory, &row->signer);
     bool is_one = (row->kind == EVENT_ROW_RESULT && row->is.result.count == 1) ||
                   (row->kind == EVENT_ROW_VERDICT && row->is.verdict.count == 1);
-    if (learn_is_false(receiving->intake, row) || !is_one || row->index > 0 ||
-        !node_id_equal(&row->signer, receiving->from) || node->is_revoked)
+    if (learn_is_false(learning->intake, row) || !is_one || row->index > 0 ||
+        !node_id_equal(&row->signer, learning->from) || node->is_revoked)
         return;
-    learn_row(receiving->intake, row);
-    provisional_add(receiving->intake->ledger, row);
+    learn_row(learning->intake, row);
+    provisional_add(learning->intake->ledger, row);
 }
 
 bool ledger_receive_provisional(struct intake *intake, const struct node_id *from, struct bytes body)
 {
     struct arena arena = {0};
     struct message_list list;
-    struct receiving receiving = {intake, from};
+    struct learning learning = {.intake = intake, .from = from};
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
     for (size_t i = 0; is_well_formed && i < list.count; i++)
-        if (!ledger_read(intake->self, list.items[i], receive_item, &receiving))
+        if (!ledger_read(intake->self, list.items[i], receive_item, &learning))
             intake->self->rejected++;
     arena_deinit(&arena);
     return is_well_formed;

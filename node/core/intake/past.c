@@ -19,6 +19,7 @@
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/runs.h"
+#include "node/core/schedule/schedule.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
 #include "node/core/self/zones.h"
@@ -255,10 +256,7 @@ static bool lives(const struct intake *intake, const struct answer *answer, cons
 static bool waits(const struct intake *intake, const struct history_due *due)
 {
     const struct job *job = jobs_find(intake->jobs, due->job);
-    for (size_t i = 0; job && job->life == due->life && i < job->pending_count; i++)
-        if (known_key_compare(&job->pending[i].key, &due->key) == 0)
-            return true;
-    return false;
+    return job && job->life == due->life && schedule_is_waiting(job, &due->key);
 }
 
 // A claim that is dated far ahead would stay so until then.

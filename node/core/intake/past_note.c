@@ -54,14 +54,6 @@ struct past_item *past_find(struct past *past, const char *job, uint64_t life, u
     return sorted_find(SORTED(past->items, past->count, compare), &wanted, &at) ? &past->items[at] : NULL;
 }
 
-static void insert(struct past *past, const struct past_item *item)
-{
-    size_t at;
-    (void)sorted_find(SORTED(past->items, past->count, compare), item, &at);
-    struct past_item *added = SORTED_INSERT(past->items, past->count, past->capacity, at);
-    *added = *item;
-}
-
 void past_remove(struct past *past, struct past_item *item)
 {
     size_t at = (size_t)(item - past->items);
@@ -95,15 +87,17 @@ static void raise_decided(struct past_item *item, size_t trigger, int64_t decide
 
 static void note(struct intake *intake, const struct past_item *shape, const struct job *job)
 {
+    struct past *past = &intake->past;
     struct past_item item = *shape;
     bool is_present =
         job && job->row && job->life == item.life && job->schedule_version == item.schedule_version;
-    struct past_item *there = past_find(&intake->past, item.job, item.life, item.schedule_version);
-    if (there) {
-        there->until_ms = item.until_ms;
-        there->is_end_unheard = item.is_end_unheard;
+    size_t at;
+    if (sorted_find(SORTED(past->items, past->count, compare), &item, &at)) {
+        past->items[at].until_ms = item.until_ms;
+        past->items[at].is_end_unheard = item.is_end_unheard;
+        return;
     }
-    if (there || item.until_ms < clock_old_ms(intake->self) - PAST_DAYS * DAY_MS)
+    if (item.until_ms < clock_old_ms(intake->self) - PAST_DAYS * DAY_MS)
         return;
     for (size_t i = 0; i < item.trigger_count; i++) {
         item.decided_ms[i] = item.since_ms;
@@ -112,7 +106,8 @@ static void note(struct intake *intake, const struct past_item *shape, const str
     }
     item.noted_ms = intake->self->now_ms;
     item.look_ms = intake->self->now_ms + PAST_FIRST_MS;
-    insert(&intake->past, &item);
+    struct past_item *added = SORTED_INSERT(past->items, past->count, past->capacity, at);
+    *added = item;
 }
 
 enum { ANY_VERSION = 0 };

@@ -68,16 +68,17 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
 }
 
 // What the taker says of a job: how far it knows it.
-static void describe(const struct takeovers *takeovers, const struct job *job,
-                     struct message_take_job *ret_asked)
+static struct message_take_job describe(const struct takeovers *takeovers, const struct job *job,
+                                        uint64_t epoch_number)
 {
     assert(job->tenure.role == TENURE_TAKING);
-    *ret_asked = (struct message_take_job){
-        .life = job->life, .epoch_number = job->tenure.epoch.number, .decided_ms = INT64_MAX};
-    snprintf(ret_asked->job, sizeof ret_asked->job, "%s", job->name);
+    struct message_take_job asked = {
+        .life = job->life, .epoch_number = epoch_number, .decided_ms = INT64_MAX};
+    snprintf(asked.job, sizeof asked.job, "%s", job->name);
     for (size_t i = 0; i < job->slot_count; i++)
-        ret_asked->decided_ms = MIN_OF(ret_asked->decided_ms, job->slots[i].decided_ms);
-    ret_asked->open_count = takeover_find_open(takeovers, job, ret_asked->open);
+        asked.decided_ms = MIN_OF(asked.decided_ms, job->slots[i].decided_ms);
+    asked.open_count = takeover_find_open(takeovers, job, asked.open);
+    return asked;
 }
 
 // --- taking ---
@@ -207,11 +208,10 @@ void takeover_check(struct takeovers *takeovers, struct job *job)
     for (size_t i = 0; i < job->asked_count; i++)
         if (!job->asked[i].answered && !fleet_is_gone(takeovers->fleet, &job->asked[i].id))
             return;
-    if (job->round < TAKEOVER_ROUND_MAX && has_news(takeovers, job)) {
+    if (job->round < TAKEOVER_ROUND_MAX && has_news(takeovers, job))
         next_round(takeovers, job);
-        return;
-    }
-    complete(takeovers, job);
+    else
+        complete(takeovers, job);
 }
 
 void takeover_drop(struct takeovers *takeovers, struct job *job)
@@ -289,9 +289,7 @@ static void ask_node(struct takeovers *takeovers, size_t from, const struct node
         if (!asked)
             continue;
         asked->sent = true;
-        GROW(items, count + 1, capacity);
-        describe(takeovers, job, &items[count]);
-        items[count++].epoch_number = number_for(job, asked);
+        *APPEND(items, count, capacity) = describe(takeovers, job, number_for(job, asked));
     }
     assert(count > 0);
     send_takes(takeovers, to, items, count);

@@ -194,7 +194,7 @@ void takeover_forget(struct takeovers *takeovers, const struct job *job);
 bool takeover_is_turn(struct takeovers *takeovers, struct job *job, const struct node_id *taker);
 // A claim names this epoch. The owner of the job is told by `take` alone.
 void takeover_heard(struct takeovers *takeovers, struct job *job, const struct ledger_epoch *epoch);
-// The authority log changed: whoever it expelled owns nothing.
+// The authority log or the directory changed: whoever is expelled owns nothing.
 void takeover_recheck(struct takeovers *takeovers);
 
 // --- what is known of a job (takeover.c) ---

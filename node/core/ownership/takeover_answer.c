@@ -98,8 +98,9 @@ static void send_taken(struct takeovers *takeovers, const struct node_id *to,
     }
 }
 
-static struct message_taken_job refusal(const struct message_take_job *asked,
-                                        const struct ledger_epoch *known)
+// `known`: the highest epoch promised here.
+static struct message_taken_job reply_to(const struct message_take_job *asked,
+                                         const struct ledger_epoch *known)
 {
     struct message_taken_job taken = {.life = asked->life,
                                       .asked_number = asked->epoch_number,
@@ -264,17 +265,18 @@ static void keep_waiting(struct takeovers *takeovers, const struct takeover_wait
     *APPEND(takeovers->waiting, takeovers->waiting_count, takeovers->waiting_capacity) = *asking;
 }
 
-// The job in the life that is asked about, where who asks may own it; NULL: nothing is to be said.
-static struct job *find_asked(struct takeovers *takeovers, const struct takeover_waiting *asking)
+// The table does not have yet the life that is asked about.
+static bool is_ahead(const struct takeovers *takeovers, const struct message_take_job *asked)
 {
-    const struct message_take_job *asked = &asking->asked;
     const struct table_job *row = jobs_row(takeovers->jobs, asked->job);
-    struct job *job = jobs_find(takeovers->jobs, asked->job);
-    if (!row || row->life < asked->life) {
-        keep_waiting(takeovers, asking);
-        return NULL;
-    }
-    bool is_there = job && job->row && job->life == asked->life;
+    return !row || row->life < asked->life;
+}
+
+// The job in the life that is asked about, where who asks may own it; NULL: nothing is to be said.
+static struct job *find_asked(const struct takeovers *takeovers, const struct takeover_waiting *asking)
+{
+    struct job *job = jobs_find(takeovers->jobs, asking->asked.job);
+    bool is_there = job && job->row && job->life == asking->asked.life;
     return is_there && !job->is_each && jobs_runs_on(takeovers->jobs, job, &asking->from) ? job : NULL;
 }
 
@@ -291,14 +293,15 @@ static void answer_take(struct takeovers *takeovers, const struct node_id *from,
         const struct message_take_job *asked = &take->jobs[i];
         const struct ledger_epoch epoch = {.number = asked->epoch_number, .node = *from};
         const struct takeover_waiting asking = {.from = *from, .asked = *asked, .until_ms = until_ms};
-        struct job *job = find_asked(takeovers, &asking);
+        bool is_to_come = is_ahead(takeovers, asked);
+        struct job *job = is_to_come ? NULL : find_asked(takeovers, &asking);
         if (job && ledger_epoch_compare(&job->tenure.promised, &epoch) >= 0 &&
             is_being_answered(takeovers, from, asked))
             continue;
         enum promise outcome = job ? judge(takeovers, job, &epoch) : PROMISE_NOT_YET;
         if (outcome == PROMISE_REFUSED)
-            refused[refused_count++] = refusal(asked, &job->tenure.promised);
-        if (outcome == PROMISE_NOT_YET && job)
+            refused[refused_count++] = reply_to(asked, &job->tenure.promised);
+        if (outcome == PROMISE_NOT_YET && (job || is_to_come))
             keep_waiting(takeovers, &asking);
         if (outcome != PROMISE_GIVEN)
             continue;
@@ -330,13 +333,10 @@ bool takeover_asked(struct takeovers *takeovers, const struct node_id *from, str
 static bool is_early(struct takeovers *takeovers, const struct takeover_waiting *asking)
 {
     const struct ledger_epoch epoch = {.number = asking->asked.epoch_number, .node = asking->from};
-    const struct table_job *row = jobs_row(takeovers->jobs, asking->asked.job);
-    struct job *job = jobs_find(takeovers->jobs, asking->asked.job);
-    if (!row || row->life < asking->asked.life)
+    if (is_ahead(takeovers, &asking->asked))
         return true;
-    return job && job->row && job->life == asking->asked.life && !job->is_each &&
-           jobs_runs_on(takeovers->jobs, job, &asking->from) &&
-           judge(takeovers, job, &epoch) == PROMISE_NOT_YET;
+    struct job *job = find_asked(takeovers, asking);
+    return job && judge(takeovers, job, &epoch) == PROMISE_NOT_YET;
 }
 
 // The first, with those that came in one message with it. Returns how many.
@@ -421,11 +421,9 @@ bool takeover_row(struct takeovers *takeovers, uint64_t number, const struct eve
     // What it wrote itself it has, but for what its disk did not keep: of that it may not know that it is
     // open.
     bool is_its_own = query.is_history && node_id_equal(&row->signer, &answer->to);
-    if (!size || is_its_own || tree_find(&answer->records, &row->record))
-        return true;
-    if (query.is_history && answer->history_size + size > TAKEOVER_HISTORY_SIZE_MAX)
-        return true;
-    if (!has_room(answer, &query, size))
+    bool is_too_much = query.is_history && answer->history_size + size > TAKEOVER_HISTORY_SIZE_MAX;
+    if (!size || is_its_own || is_too_much || tree_find(&answer->records, &row->record) ||
+        !has_room(answer, &query, size))
         return true;
     if (query.is_history)
         answer->history_size += size;
@@ -507,12 +505,9 @@ static void tell_item(struct takeovers *takeovers, struct told *told, const stru
 {
     const struct job *job = jobs_find(takeovers->jobs, item->asked.job);
     struct message_taken_job *taken = &told->jobs[told->job_count++];
-    *taken = (struct message_taken_job){.life = item->asked.life,
-                                        .asked_number = item->asked.epoch_number,
-                                        .epoch_number = item->asked.epoch_number,
-                                        .epoch_node = answer->to,
-                                        .previous_owner = item->previous_owner};
-    memcpy(taken->job, item->asked.job, sizeof taken->job);
+    *taken = reply_to(&item->asked,
+                      &(struct ledger_epoch){.number = item->asked.epoch_number, .node = answer->to});
+    taken->previous_owner = item->previous_owner;
     if (job && job->life == item->asked.life)
         tell_cursors(takeovers, told, taken, job, item->asked.decided_ms);
     tell_running(takeovers, told, taken);

@@ -178,10 +178,8 @@ void takeover_heard(struct takeovers *takeovers, struct job *job, const struct l
 void takeover_recheck(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++) {
-        struct job *job = takeovers->jobs->items[i];
-        const struct directory_node *owner =
-            directory_find(&takeovers->self->directory, &job->tenure.promised.node);
-        if (owner && owner->is_revoked)
-            tenure_void(&job->tenure);
+        struct tenure *tenure = &takeovers->jobs->items[i]->tenure;
+        if (fleet_is_expelled(takeovers->fleet, &tenure->promised.node))
+            tenure_void(tenure);
     }
 }

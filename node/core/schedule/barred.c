@@ -15,10 +15,7 @@ static void write_stretch(struct schedule *schedule, struct job *job, struct job
 {
     struct blackout *barred = slot->barred;
     assert(barred->written < barred->count && barred->first_ms <= barred->last_ms);
-    const struct known_key key = {.schedule_version = job->schedule_version,
-                                  .trigger = slot->trigger,
-                                  .target = jobs_target(schedule->jobs, job),
-                                  .due_ms = barred->first_ms};
+    const struct known_key key = schedule_key(schedule, job, slot, barred->first_ms);
     struct ledger_verdict verdict = {
         .occurrence = jobs_occurrence(job, &key),
         .last_due_ms = MAX_OF(barred->last_ms, barred->first_ms + (int64_t)barred->count - 1),
@@ -69,9 +66,7 @@ static void look(struct schedule *schedule, struct job *job, struct jobs_slot *s
         due_limit(barred->limits, schedule->self->wall_ms) != barred->reason) {
         end_stretch(schedule, job, slot);
     } else if (schedule->self->wall_ms >= barred->write_ms && barred->written < barred->count) {
-        int64_t length_ms = MAX_OF(schedule->self->wall_ms - barred->first_ms, (int64_t)STALL_FIRST_MS);
-        barred->write_ms =
-            schedule->self->wall_ms + MIN_OF((STALL_GROWTH - 1) * length_ms, (int64_t)STALL_LONGEST_MS);
+        barred->write_ms = stall_next_write_ms(barred->first_ms, schedule->self->wall_ms);
         write_stretch(schedule, job, slot);
     }
 }

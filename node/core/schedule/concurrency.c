@@ -57,19 +57,17 @@ enum verdict_on_start concurrency_ask(struct schedule *schedule, struct job *job
     case DEFINITION_BUSY_ALLOW:
         if (job->live < LIMIT_ATTEMPT_MAX)
             return START_NOW;
-        pending->cause = FRAME_QUEUED;
-        return START_LATER;
+        break;
     case DEFINITION_BUSY_QUEUE:
-        pending->cause = FRAME_QUEUED;
-        return START_LATER;
+        break;
     case DEFINITION_BUSY_REPLACE:
         runs_cancel(schedule->runs, job->name, NULL);
-        pending->cause = FRAME_QUEUED;
-        return START_LATER;
+        break;
     case DEFINITION_BUSY_DEFAULT:
     case DEFINITION_BUSY_SKIP:
-        break;
+        schedule_skip(schedule, job, pending, "busy: the run before it had not ended");
+        return START_NEVER;
     }
-    schedule_skip(schedule, job, pending, "busy: the run before it had not ended");
-    return START_NEVER;
+    pending->cause = FRAME_QUEUED;
+    return START_LATER;
 }

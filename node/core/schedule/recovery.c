@@ -82,14 +82,6 @@ struct plan { // what is to be done about one due time
     bool is_after_loss;
 };
 
-static bool is_waiting(const struct job *job, const struct known_key *key)
-{
-    for (size_t i = 0; i < job->pending_count; i++)
-        if (known_key_compare(&job->pending[i].key, key) == 0)
-            return true;
-    return false;
-}
-
 static bool is_reported(const struct schedule *schedule, const struct job *job,
                         const struct known_attempt *attempt)
 {
@@ -107,7 +99,7 @@ static bool goes_on(const struct schedule *schedule, const struct job *job, cons
             (is_mine ? runs_has(schedule->runs, &attempt->run) : is_reported(schedule, job, attempt)))
             return true;
     }
-    return is_waiting(job, &due->key);
+    return schedule_is_waiting(job, &due->key);
 }
 
 // What became of an attempt without a result, as its owner sees it. Its executor gave it up by answering
@@ -318,7 +310,7 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct kn
 bool recovery_known(struct schedule *schedule, struct job *job, const struct known_key *key)
 {
     const struct known_due *due = known_find(&job->known, key);
-    if (due && !is_waiting(job, key))
+    if (due && !schedule_is_waiting(job, key))
         recovery_of_due(schedule, job, due);
     return due != NULL;
 }

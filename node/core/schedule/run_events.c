@@ -62,6 +62,25 @@ static void tell_end(const struct schedule *schedule, const struct job *job, con
              cause);
 }
 
+// NULL: the job is gone, or has another life by now.
+static struct job *job_of(const struct schedule *schedule, const struct run *run)
+{
+    struct job *job = jobs_find(schedule->jobs, run->job);
+    return job && job->life == run->life ? job : NULL;
+}
+
+// Of a run that leaves no result here. Whoever waited for it to end has its turn.
+static void let_go(struct schedule *schedule, struct run *run, struct job *job)
+{
+    assert(!job || (job->live > 0 && run->life == job->life));
+    runs_remove(schedule->runs, run);
+    if (!job)
+        return;
+    job->live--;
+    schedule_wake(schedule, job);
+    jobs_forget_if_gone(schedule->jobs, job);
+}
+
 // Its result would be taken for that of the run to come.
 static bool finish_false(struct schedule *schedule, struct run *run, struct job *job)
 {
@@ -72,13 +91,9 @@ static bool finish_false(struct schedule *schedule, struct run *run, struct job 
               ledger_status_text(run->ended.status));
     answer_run_ended(schedule->answers, &run->id);
     runs_acknowledge(schedule->runs, &run->id, 1);
-    runs_remove(schedule->runs, run);
-    if (!job)
-        return true;
-    known_remove(&job->known, &key); // or somebody who takes the job would judge its claim
-    job->live--;
-    schedule_wake(schedule, job); // what is due now may have waited for it
-    jobs_forget_if_gone(schedule->jobs, job);
+    if (job)
+        known_remove(&job->known, &key); // or somebody who takes the job would judge its claim
+    let_go(schedule, run, job);
     return true;
 }
 
@@ -92,14 +107,13 @@ static void finish(struct schedule *schedule, struct run *run)
     if (run->is_cancelled && status != LEDGER_OK && status != LEDGER_DENIED)
         status = LEDGER_CANCELLED;
     log_flush(schedule->runs, &run->log);
-    struct job *job = jobs_find(schedule->jobs, run->job);
-    if (job && job->life != run->life)
-        job = NULL;
+    struct job *job = job_of(schedule, run);
     if (finish_false(schedule, run, job))
         return;
     char reason[END_TEXT_ROOM];
     tell_end(schedule, job, run, reason);
-    struct ledger_result result = {.run = run->id,
+    struct ledger_result result = {.occurrence = known_occurrence(run->job, run->life, &key),
+                                   .run = run->id,
                                    .attempt = run->attempt,
                                    .status = status,
                                    .reason = reason,
@@ -112,8 +126,6 @@ static void finish(struct schedule *schedule, struct run *run)
                                    .count = 1,
                                    .generation = run->start.generation,
                                    .definition = run->start.definition};
-    struct job stand_in = {.name = run->job, .life = run->life};
-    result.occurrence = jobs_occurrence(job ? job : &stand_in, &run->key);
     if (job)
         ledger_writer_note_result(job, &result, &schedule->self->id);
     runs_end(schedule->runs, run);
@@ -138,16 +150,6 @@ static void finish_if_over(struct schedule *schedule, struct run *run)
         finish(schedule, run);
 }
 
-// Of a START that came to nothing. Whoever waited for this run to end has its turn.
-static void let_go(struct schedule *schedule, struct run *run, struct job *job)
-{
-    assert(job->live > 0 && run->life == job->life);
-    job->live--;
-    runs_remove(schedule->runs, run);
-    schedule_wake(schedule, job);
-    jobs_forget_if_gone(schedule->jobs, job);
-}
-
 static bool is_too_late(const struct schedule *schedule, const struct job *job, const struct run *run)
 {
     return start_time_is_over(schedule->jobs, job, &run->key) ||
@@ -157,34 +159,38 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job, 
 // A START that came to nothing is not said again of a job that was stopped, changed or given up meanwhile.
 static void withdraw(struct schedule *schedule, struct run *run)
 {
-    struct job *job = jobs_find(schedule->jobs, run->job);
-    if (job && job->life == run->life) {
-        bool is_over = job->tenure.role == TENURE_OWNER; // else it is claimed again by who takes the job
-        if (is_over && start_time_is_over(schedule->jobs, job, &run->key))
-            schedule_close_expired(schedule, job, &run->key);
-        else if (is_over && is_too_late(schedule, job, run))
-            schedule_close(schedule, job, &run->key, LEDGER_MISSED,
-                           "the machine stood still until it was too late");
-        else if (is_over)
-            schedule_close(schedule, job, &run->key, job->stall ? job->stall->status : LEDGER_SKIPPED,
-                           job->stall ? job->stall->reason : "the schedule was changed after it was claimed");
-        let_go(schedule, run, job);
-    } else {
-        runs_remove(schedule->runs, run);
-    }
+    struct job *job = job_of(schedule, run);
+    bool is_over = job && job->tenure.role == TENURE_OWNER; // else it is claimed again by who takes the job
+    if (is_over && start_time_is_over(schedule->jobs, job, &run->key))
+        schedule_close_expired(schedule, job, &run->key);
+    else if (is_over && is_too_late(schedule, job, run))
+        schedule_close(schedule, job, &run->key, LEDGER_MISSED,
+                       "the machine stood still until it was too late");
+    else if (is_over)
+        schedule_close(schedule, job, &run->key, job->stall ? job->stall->status : LEDGER_SKIPPED,
+                       job->stall ? job->stall->reason : "the schedule was changed after it was claimed");
+    let_go(schedule, run, job);
 }
 
 // As the job is defined now.
 static bool renew_start(const struct schedule *schedule, struct run *run)
 {
-    const struct job *job = jobs_find(schedule->jobs, run->job);
+    const struct job *job = job_of(schedule, run);
     bool is_order = run->key.trigger == OCCURRENCE_ORDER;
-    if (!job || job->life != run->life || !job->row || job->stall || job->tenure.role != TENURE_OWNER ||
+    if (!job || !job->row || job->stall || job->tenure.role != TENURE_OWNER ||
         (!is_order && job->schedule_version != run->key.schedule_version) || is_too_late(schedule, job, run))
         return false;
     run->start.definition = job->definition_id;
     run->sent_ms = 0;
     return true;
+}
+
+static void note_end(const struct schedule *schedule, struct run *run, const struct frame *frame)
+{
+    run->ended = *frame;
+    run->ended.data = (struct bytes){0};
+    run->ended_now_ms = schedule->self->now_ms;
+    run->state = RUN_ENDED;
 }
 
 static void denied(struct schedule *schedule, struct run *run, const struct frame *frame)
@@ -205,10 +211,7 @@ static void denied(struct schedule *schedule, struct run *run, const struct fram
     if (job)
         story_add(schedule->self, job, &run->key, "the runner denied it by rule %u: %s", frame->rule,
                   frame->reason);
-    run->ended = *frame;
-    run->ended.data = (struct bytes){0};
-    run->ended_now_ms = schedule->self->now_ms;
-    run->state = RUN_ENDED;
+    note_end(schedule, run, frame);
     finish_if_over(schedule, run);
 }
 
@@ -227,10 +230,7 @@ static void ended(struct schedule *schedule, struct run *run, const struct frame
     if (!run->started_ms)
         run->started_ms = frame->started_ms;
     run->output_ended |= run->state == RUN_STARTING; // its command never ran: there is no pipe to wait for
-    run->ended = *frame;
-    run->ended.data = (struct bytes){0};
-    run->ended_now_ms = schedule->self->now_ms;
-    run->state = RUN_ENDED;
+    note_end(schedule, run, frame);
     finish_if_over(schedule, run);
 }
 
@@ -324,10 +324,9 @@ static void start_again(struct schedule *schedule, struct run *run, const struct
         launch_again(schedule, run);
         return;
     }
-    run->ended = (struct frame){.kind = FRAME_ENDED, .status = LEDGER_SKIPPED, .exit_code = -1};
-    snprintf(run->ended.reason, sizeof run->ended.reason, "%.150s", reason);
-    run->ended_now_ms = schedule->self->now_ms;
-    run->state = RUN_ENDED;
+    struct frame end = {.kind = FRAME_ENDED, .status = LEDGER_SKIPPED, .exit_code = -1};
+    snprintf(end.reason, sizeof end.reason, "%.150s", reason);
+    note_end(schedule, run, &end);
 }
 
 // Whoever took the job meanwhile was told that it runs here, and waits for its end.

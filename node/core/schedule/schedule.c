@@ -208,40 +208,37 @@ static bool ends_machines(struct schedule *schedule, struct job *job, const stru
     return is_barred;
 }
 
+// Gives it its outcome where it is not to start any more.
+static bool is_closed(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    const struct known_key *key = &pending->key;
+    const char *barred = cause_bars(schedule->causes, job, key);
+    struct frame_start start;
+    if (key->trigger != OCCURRENCE_ORDER && key->schedule_version != job->schedule_version)
+        schedule_skip(schedule, job, pending, "the schedule was changed after it was claimed");
+    else if (known_has_happened(key) && !cause_describe(schedule->causes, job, key, &start))
+        schedule_close(schedule, job, key, LEDGER_MISSED, "what made it due has expired");
+    else if (job->stall && job->stall->status == LEDGER_SKIPPED)
+        schedule_skip(schedule, job, pending, job->stall->reason);
+    else if (barred)
+        schedule_skip(schedule, job, pending, barred);
+    else if (ends_machines(schedule, job, pending))
+        return true;
+    else if (start_time_is_over(schedule->jobs, job, key))
+        schedule_close_expired(schedule, job, key);
+    else if (is_too_late(schedule, job, pending))
+        close_late(schedule, job, pending);
+    else
+        return false;
+    return true;
+}
+
 static enum verdict_on_start ask(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
     const struct known_due *due = known_find(&job->known, &pending->key);
-    if (due && due->status == LEDGER_OK)
-        return START_NEVER; // somebody else's run of it ended well while it waited
-    bool is_order = pending->key.trigger == OCCURRENCE_ORDER;
-    if (!is_order && pending->key.schedule_version != job->schedule_version) {
-        schedule_skip(schedule, job, pending, "the schedule was changed after it was claimed");
+    bool has_ended_well = due && due->status == LEDGER_OK; // somebody else's run of it, while it waited
+    if (has_ended_well || is_closed(schedule, job, pending))
         return START_NEVER;
-    }
-    struct frame_start start;
-    if (known_has_happened(&pending->key) && !cause_describe(schedule->causes, job, &pending->key, &start)) {
-        schedule_close(schedule, job, &pending->key, LEDGER_MISSED, "what made it due has expired");
-        return START_NEVER;
-    }
-    if (job->stall && job->stall->status == LEDGER_SKIPPED) {
-        schedule_skip(schedule, job, pending, job->stall->reason);
-        return START_NEVER;
-    }
-    const char *barred = cause_bars(schedule->causes, job, &pending->key);
-    if (barred) {
-        schedule_skip(schedule, job, pending, barred);
-        return START_NEVER;
-    }
-    if (ends_machines(schedule, job, pending))
-        return START_NEVER;
-    if (start_time_is_over(schedule->jobs, job, &pending->key)) {
-        schedule_close_expired(schedule, job, &pending->key);
-        return START_NEVER;
-    }
-    if (is_too_late(schedule, job, pending)) {
-        close_late(schedule, job, pending);
-        return START_NEVER;
-    }
     if (schedule->runs->count >= schedule->self->slots) {
         pending->start_ms = schedule->self->wall_ms + SCHEDULE_FULL_MS;
         return START_LATER;
@@ -328,11 +325,10 @@ void schedule_cancel(struct schedule *schedule, struct job *job, const struct ru
     for (size_t i = 0; i < job->pending_count; i++) {
         const struct jobs_pending pending = job->pending[i];
         bool is_future = pending.key.due_ms > schedule->self->wall_ms && pending.cause == FRAME_SCHEDULED;
-        if (run ? !is_meant(job, &pending, run) : is_future) {
+        if (run ? !is_meant(job, &pending, run) : is_future)
             job->pending[kept++] = pending;
-            continue;
-        }
-        schedule_close(schedule, job, &pending.key, LEDGER_CANCELLED, "cancelled before it started");
+        else
+            schedule_close(schedule, job, &pending.key, LEDGER_CANCELLED, "cancelled before it started");
     }
     job->pending_count = kept;
     coalesce_write_job(schedule->runs, job->name);

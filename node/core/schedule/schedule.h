@@ -79,6 +79,7 @@ bool schedule_occur(struct schedule *schedule, struct job *job, uint16_t trigger
 
 // --- due times in waiting ---
 
+bool schedule_is_waiting(const struct job *job, const struct known_key *key);
 // Claims an attempt for this node and puts it in waiting.
 void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 // Those that cannot start in time any more, because the job stands still, are closed.

@@ -55,6 +55,14 @@ static bool runs_elsewhere(const struct schedule *schedule, const struct job *jo
     return false;
 }
 
+bool schedule_is_waiting(const struct job *job, const struct known_key *key)
+{
+    for (size_t i = 0; i < job->pending_count; i++)
+        if (known_key_compare(&job->pending[i].key, key) == 0)
+            return true;
+    return false;
+}
+
 // Something that is due for itself waits as well: it goes first.
 static bool is_preceded(const struct schedule *schedule, const struct job *job,
                         const struct jobs_pending *pending)

@@ -211,6 +211,12 @@ static void close_pending(struct schedule *schedule, struct job *job)
     job->pending_count = kept;
 }
 
+int64_t stall_next_write_ms(int64_t since_ms, int64_t wall_ms)
+{
+    int64_t length_ms = MAX_OF(wall_ms - since_ms, (int64_t)STALL_FIRST_MS);
+    return wall_ms + MIN_OF((STALL_GROWTH - 1) * length_ms, (int64_t)STALL_LONGEST_MS);
+}
+
 void stall_tick(struct schedule *schedule, struct job *job)
 {
     if (!job->row || !stall_may_settle(schedule, job))
@@ -219,8 +225,6 @@ void stall_tick(struct schedule *schedule, struct job *job)
         close_pending(schedule, job);
     if (schedule->self->wall_ms < job->stall->write_ms)
         return;
-    int64_t length_ms = MAX_OF(schedule->self->wall_ms - job->stall->since_ms, (int64_t)STALL_FIRST_MS);
-    job->stall->write_ms =
-        schedule->self->wall_ms + MIN_OF((STALL_GROWTH - 1) * length_ms, (int64_t)STALL_LONGEST_MS);
+    job->stall->write_ms = stall_next_write_ms(job->stall->since_ms, schedule->self->wall_ms);
     settle_now(schedule, job);
 }

@@ -36,6 +36,8 @@ bool stall_may_settle(const struct schedule *schedule, const struct job *job);
 void stall_hand_over(struct schedule *schedule, struct job *job);
 // The schedule the job has here ended at this wall time. The definition may be gone.
 void stall_end(struct schedule *schedule, struct job *job, int64_t end_ms);
+// When a stretch that began then, and is written now, is written again.
+int64_t stall_next_write_ms(int64_t since_ms, int64_t wall_ms);
 // Writes what is to be written by now; each second.
 void stall_tick(struct schedule *schedule, struct job *job);
 

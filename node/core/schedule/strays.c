@@ -42,9 +42,9 @@ bool strays_keep(struct schedule *schedule, const struct frame *frame)
         return true;
     if (strays->count == STRAYS_COUNT_MAX)
         return false;
-    GROW(strays->items, strays->count + 1, strays->capacity);
-    strays->items[strays->count] = *frame;
-    strays->items[strays->count++].data = (struct bytes){0};
+    struct frame *kept = APPEND(strays->items, strays->count, strays->capacity);
+    *kept = *frame;
+    kept->data = (struct bytes){0};
     return true;
 }
 

@@ -10,13 +10,6 @@
 #include "proto/frame.h"
 #include "proto/ids.h"
 
-// Due times in [from, until], counted to one more than BACKFILL_COUNT_MAX.
-static uint64_t count_due(const struct trigger *trigger, int64_t from_ms, int64_t until_ms)
-{
-    int64_t last_ms;
-    return trigger_count_between(trigger, from_ms - 1, until_ms, BACKFILL_COUNT_MAX + 1, &last_ms);
-}
-
 static void claim(struct schedule *schedule, struct job *job, const struct jobs_pending *shape,
                   const struct trigger *trigger, int64_t until_ms)
 {
@@ -35,13 +28,14 @@ void backfill_order(struct schedule *schedule, struct job *job, const struct has
                                  .attempt = 1,
                                  .cause = FRAME_BACKFILL,
                                  .start_ms = schedule->self->wall_ms};
-    int64_t until_ms = MIN_OF(order->until_ms, schedule->self->wall_ms);
+    int64_t until_ms = MIN_OF(order->until_ms, schedule->self->wall_ms), last_ms;
     uint64_t count = 0;
     if (!schedule_is_possible(schedule, job) || until_ms < order->from_ms)
         return;
     for (size_t i = 0; i < job->slot_count; i++)
         if (job->slots[i].compiled)
-            count += count_due(due_trigger(job->slots[i].compiled), order->from_ms, until_ms);
+            count += trigger_count_between(due_trigger(job->slots[i].compiled), order->from_ms - 1, until_ms,
+                                           BACKFILL_COUNT_MAX + 1, &last_ms);
     for (size_t i = 0; count <= BACKFILL_COUNT_MAX && i < job->slot_count; i++) {
         shape.key.trigger = job->slots[i].trigger;
         shape.key.due_ms = order->from_ms - 1;

@@ -1,6 +1,7 @@
 #include "node/core/trigger/dependency_trigger.h"
 
 #include "crdt/stamp.h"
+#include "node/core/cause/cause.h"
 #include "node/core/cause/causes.h"
 #include "node/core/cause/ends.h"
 #include "node/core/cause/upstream.h"
@@ -107,16 +108,6 @@ static int64_t last_end_ms(const struct ends_view *view, const struct ends_found
     return last_ms;
 }
 
-static void follow(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
-                   const struct ends_found *found, const char *upstream)
-{
-    const struct known_key key = {.schedule_version = job->schedule_version,
-                                  .trigger = of->index,
-                                  .target = jobs_target(schedule->jobs, job),
-                                  .cause = found->cause};
-    occur(schedule, job, &key, of->trigger->all ? NULL : upstream);
-}
-
 // The definition is asked for anew for each end: starting something may change which ones are decoded.
 static void look_at(struct schedule *schedule, struct job *job, const struct ends_view *view, size_t newest)
 {
@@ -124,10 +115,12 @@ static void look_at(struct schedule *schedule, struct job *job, const struct end
         const struct definition *definition = jobs_definition(schedule->jobs, job);
         const struct upstream_trigger of = {job->name, &definition->triggers[i], i};
         struct ends_found found;
-        if (definition->triggers[i].kind == DEFINITION_AFTER &&
-            view->ends[newest].ended_ms > window_start_ms(schedule, job) &&
-            ends_find(&of, view, newest, &found) && !barred_is(schedule, job, i, last_end_ms(view, &found)))
-            follow(schedule, job, &of, &found, view->items[newest]->occurrence.job);
+        if (of.trigger->kind != DEFINITION_AFTER ||
+            view->ends[newest].ended_ms <= window_start_ms(schedule, job) ||
+            !ends_find(&of, view, newest, &found) || barred_is(schedule, job, i, last_end_ms(view, &found)))
+            continue;
+        const struct known_key key = cause_key(schedule->causes, job, i, &found.cause);
+        occur(schedule, job, &key, of.trigger->all ? NULL : view->items[newest]->occurrence.job);
     }
 }
 

@@ -116,19 +116,12 @@ static void write_stretch(struct schedule *schedule, struct job *job, uint16_t t
         snprintf(reason, sizeof reason, "throttled: at most one event in %s", span);
     else
         snprintf(reason, sizeof reason, "expired: more than %d events an hour", (int)EVENT_FATE_PER_HOUR);
-    const struct known_key key = {.schedule_version = job->schedule_version,
-                                  .trigger = trigger,
-                                  .target = jobs_target(schedule->jobs, job),
-                                  .due_ms = slot->stretch_ms};
-    const struct ledger_verdict verdict = {
-        .occurrence = jobs_occurrence(job, &key),
-        .last_due_ms = slot->stretch_last_ms,
+    const struct known_key key = schedule_key(schedule, job, slot, slot->stretch_ms);
+    const struct ledger_verdict shape = {
         .count = MIN_OF(slot->stretch_count, (uint64_t)length_ms + 1), // one a millisecond
         .status = throttle_ms ? LEDGER_SKIPPED : LEDGER_MISSED,
-        .reason = reason,
-        .at_ms = schedule->self->wall_ms};
-    ledger_writer_note_verdict(job, &verdict);
-    ledger_writer_write_verdict(schedule->ledger, &verdict);
+        .reason = reason};
+    schedule_verdict(schedule, job, &key, slot->stretch_last_ms, &shape);
     slot->decided_ms = slot->stretch_last_ms;
     slot->told_ms = schedule->self->now_ms;
 }

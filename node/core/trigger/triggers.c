@@ -60,11 +60,6 @@ void triggers_ready(struct schedule *schedule)
         triggers_offer(schedule, schedule->jobs->items[i]);
 }
 
-static uint64_t up_ms(const struct schedule *schedule)
-{
-    return schedule->self->boottime_ns / 1000000;
-}
-
 // The delays of boot triggers count from the boot of the machine, whatever its wall clock shows. A job that
 // cannot run here for long after that waits no longer, so that the boot comes to its end.
 static void look_at_boot(struct schedule *schedule, struct job *job)
@@ -76,7 +71,7 @@ static void look_at_boot(struct schedule *schedule, struct job *job)
         if (trigger->kind != DEFINITION_BOOT)
             continue;
         uint64_t delay_ms = trigger->delay_ms, ready_ms = schedule->self->now_ms - schedule->self->booted_ms;
-        if (up_ms(schedule) < delay_ms)
+        if (schedule->self->boottime_ns / 1000000 < delay_ms)
             is_waiting = true;
         else if (schedule_is_possible(schedule, job))
             (void)schedule_occur(schedule, job, i, &cause);
@@ -86,10 +81,13 @@ static void look_at_boot(struct schedule *schedule, struct job *job)
     job->awaits_boot = is_waiting;
 }
 
-// Only when nothing waits any more: whoever is killed before that begins anew, and the ledger knows what ran.
-static void end_boot(struct schedule *schedule)
+// The boot is over only when nothing waits any more: whoever is killed before that begins anew, and the
+// ledger knows what ran.
+void triggers_keep_house(struct schedule *schedule)
 {
     struct happenings *happenings = &schedule->causes->happenings;
+    if (!happenings->is_boot_new)
+        return;
     for (size_t i = 0; i < schedule->jobs->count; i++)
         if (schedule->jobs->items[i]->awaits_boot)
             return;
@@ -224,12 +222,6 @@ void triggers_tick(struct schedule *schedule)
     happenings->look_ms = 0;
     for (size_t i = 0; i < schedule->jobs->count; i++)
         triggers_look(schedule, schedule->jobs->items[i]);
-}
-
-void triggers_keep_house(struct schedule *schedule)
-{
-    if (schedule->causes->happenings.is_boot_new)
-        end_boot(schedule);
 }
 
 void triggers_take_up(struct schedule *schedule, struct job *job)
