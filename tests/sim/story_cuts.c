@@ -6,7 +6,6 @@
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/state.h"
-#include "node/core/transport/detour.h"
 #include "node/core/transport/links.h"
 #include "proto/bytes.h"
 #include "proto/control.h"
@@ -384,7 +383,7 @@ static void a_way_round_that_leads_nowhere_is_given_up(void **state)
     (void)state;
     struct sim *sim = story_begin(15, 3, "2026-09-22 10:00:00");
     struct core *one = sim->nodes[0]->core, *other = sim->nodes[1]->core;
-    detour_try(&one->net, &other->self.id);
+    links_try_detour(&one->net, &other->self.id);
     sim_run(sim, SECONDS(1));
     assert_int_equal(count_detours(sim->nodes[0]), 1);
     links_drop(other, &one->self.id);

@@ -1,5 +1,4 @@
 // test_links.c - one link to a node is enough, and where no wire is, a third passes it on.
-#include "node/core/transport/detour.h"
 #include "node/core/transport/links.h"
 #include "tests/unit/support_room.h"
 
@@ -86,11 +85,11 @@ static void a_detour_goes_over_another_member_that_is_there(void **state)
 {
     (void)state;
     const struct node_id far = support_room_meet(room, OTHER, NULL);
-    detour_try(&room->net, &far);
-    assert_int_equal(detour_count(&room->net), 0); // there is no third
+    links_try_detour(&room->net, &far);
+    assert_int_equal(links_count_detours(&room->net), 0); // there is no third
     const struct node_id via = support_room_meet(room, OTHER + 1, NULL);
-    detour_try(&room->net, &far);
-    assert_int_equal(detour_count(&room->net), 1);
+    links_try_detour(&room->net, &far);
+    assert_int_equal(links_count_detours(&room->net), 1);
     struct message_detour detour;
     assert_int_equal(message_detour_decode(support_room_last_said(room, &via, MESSAGE_DETOUR), &detour), 0);
     assert_memory_equal(&detour.to, &far, sizeof far);
@@ -103,16 +102,16 @@ static void a_detour_is_given_time_before_another_is_tried(void **state)
     (void)state;
     const struct node_id far = support_room_meet(room, OTHER, NULL);
     (void)support_room_meet(room, OTHER + 1, NULL);
-    detour_try(&room->net, &far);
-    support_room_pass(room, DETOUR_PATIENCE_MS - 1);
-    detour_try(&room->net, &far);
-    assert_int_equal(detour_count(&room->net), 1);
+    links_try_detour(&room->net, &far);
+    support_room_pass(room, LINKS_DETOUR_PATIENCE_MS - 1);
+    links_try_detour(&room->net, &far);
+    assert_int_equal(links_count_detours(&room->net), 1);
     support_room_pass(room, 1);
-    detour_try(&room->net, &far);
-    assert_int_equal(detour_count(&room->net), 2);
-    support_room_pass(room, DETOUR_SILENT_MS + 1); // nobody says that the other end is gone
+    links_try_detour(&room->net, &far);
+    assert_int_equal(links_count_detours(&room->net), 2);
+    support_room_pass(room, LINKS_DETOUR_SILENT_MS + 1); // nobody says that the other end is gone
     links_tick(&room->net);
-    assert_int_equal(detour_count(&room->net), 0);
+    assert_int_equal(links_count_detours(&room->net), 0);
 }
 
 static void a_wire_that_is_slow_holds_up_what_goes_by_way_of_it(void **state)
@@ -120,7 +119,7 @@ static void a_wire_that_is_slow_holds_up_what_goes_by_way_of_it(void **state)
     (void)state;
     const struct node_id far = support_room_meet(room, OTHER, NULL);
     const struct node_id via = support_room_meet(room, OTHER + 1, NULL);
-    detour_try(&room->net, &far);
+    links_try_detour(&room->net, &far);
     const struct link *detour = links_find_node(&room->net, &far);
     struct link *wire = links_find_node(&room->net, &via);
     assert_false(links_is_full(&room->net, detour));

@@ -23,7 +23,6 @@
 #include "node/core/self/self.h"
 #include "node/core/state.h"
 #include "node/core/transport/connection_limit.h"
-#include "node/core/transport/detour.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
 #include "node/core/transport/peers.h"
@@ -87,7 +86,7 @@ void inbox_datagram(struct core *core, const struct address *from, struct bytes 
     buffer_deinit(&out);
 }
 
-// --- bytes by way of a third (transport/detour.h) ---
+// --- bytes by way of a third (transport/links.h) ---
 
 static struct link *find_detour(const struct core *core, const struct node_id *via,
                                 const struct message_detour *detour)
@@ -105,7 +104,7 @@ static struct link *find_detour(const struct core *core, const struct node_id *v
 static void detour_arrived(struct core *core, const struct node_id *via, const struct message_detour *detour)
 {
     struct link *link = find_detour(core, via, detour);
-    if (!link && detour->is_caller && detour_count(&core->net) < DETOUR_COUNT_MAX)
+    if (!link && detour->is_caller && links_count_detours(&core->net) < LINKS_DETOUR_COUNT_MAX)
         link = links_detour(&core->net, &(struct link){.far = detour->from,
                                                        .via = *via,
                                                        .channel = detour->channel,

@@ -15,7 +15,6 @@
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
-#include "node/core/transport/detour.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
 #include "node/core/trigger/triggers.h"
@@ -338,8 +337,8 @@ static void ask_again(struct takeovers *takeovers, struct job *job, struct jobs_
         asked->tries++;
     asked->sent = false;
     note_unsent(takeovers, job);
-    if (asked->tries >= DETOUR_TRIES) // the wire may be missing
-        detour_try(takeovers->net, &asked->id);
+    if (asked->tries >= LINKS_DETOUR_TRIES) // the wire may be missing
+        links_try_detour(takeovers->net, &asked->id);
 }
 
 static void look(struct takeovers *takeovers, struct job *job)

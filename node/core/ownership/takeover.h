@@ -26,7 +26,7 @@
 // A wire that is missing between two nodes which both reach a third makes neither of them dead, so a take
 // that has to ask over it would wait until it is there again. Letting the second in rank go ahead instead
 // would need agreement on who cannot be reached, and a time-out would break rule 6. So after a few questions
-// in vain the taker makes a link by way of another member (transport/detour.h), and is answered over that.
+// in vain the taker makes a link by way of another member (transport/links.h), and is answered over that.
 //
 // What a taker may raise is bounded, for it may lie:
 //  - only a job and a life that the table has can be taken, each-node jobs by nobody; who asks earlier than

@@ -1,12 +1,13 @@
 #include "node/core/transport/links.h"
 
 #include "crdt/directory.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
 #include "gossip/random.h"
 #include "node/core/effect.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "node/core/transport/detour.h"
 #include "node/core/transport/door_guests.h"
 #include "node/core/transport/net.h"
 #include "proto/address.h"
@@ -197,19 +198,6 @@ void links_call(struct net *net, const struct node_id *node, const struct addres
         (void)open_at(net, node, address);
 }
 
-struct link *links_detour(struct net *net, const struct link *shape)
-{
-    assert(!node_id_equal(&shape->via, &shape->far) && !node_id_equal(&shape->via, &net->self->id));
-    struct link *link = links_add(net, next_id(net), !shape->is_accepted);
-    link->node = shape->node;
-    link->far = shape->far;
-    link->via = shape->via;
-    link->channel = shape->is_accepted ? shape->channel : link->id;
-    link->is_connected = true;
-    links_write(net, link);
-    return link;
-}
-
 void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body)
 {
     buffer_add_u8(queue, type);
@@ -261,8 +249,68 @@ void links_tick(struct net *net)
         bool is_half_open = !link->is_open && net->self->now_ms - link->opened_ms > LIMIT_HANDSHAKE_MS;
         // No kernel says that the other end of a detour is gone.
         bool is_cut_off = links_is_detour(link) && link->unheard_ms &&
-                          net->self->now_ms - link->unheard_ms > DETOUR_SILENT_MS;
+                          net->self->now_ms - link->unheard_ms > LINKS_DETOUR_SILENT_MS;
         if (is_half_open || is_cut_off || net->self->now_ms - link->used_ms > LINKS_IDLE_MS)
             links_give_up(net, link);
     }
+}
+
+// --- by way of a third ---
+
+struct link *links_detour(struct net *net, const struct link *shape)
+{
+    assert(!node_id_equal(&shape->via, &shape->far) && !node_id_equal(&shape->via, &net->self->id));
+    struct link *link = links_add(net, next_id(net), !shape->is_accepted);
+    link->node = shape->node;
+    link->far = shape->far;
+    link->via = shape->via;
+    link->channel = shape->is_accepted ? shape->channel : link->id;
+    link->is_connected = true;
+    links_write(net, link);
+    return link;
+}
+
+size_t links_count_detours(const struct net *net)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < net->links.count; i++)
+        count += links_is_detour(net->links.items[i]);
+    return count;
+}
+
+// Is a detour there already, or being tried?
+static bool is_under_way(const struct net *net, const struct node_id *node)
+{
+    for (size_t i = 0; i < net->links.count; i++) {
+        const struct link *link = net->links.items[i];
+        if (links_is_detour(link) && node_id_equal(&link->far, node) &&
+            net->self->now_ms - MAX_OF(link->opened_ms, link->heard_ms) < LINKS_DETOUR_PATIENCE_MS)
+            return true;
+    }
+    return false;
+}
+
+// Any other member that counts here.
+static bool choose_via(struct net *net, const struct node_id *node, struct node_id *ret_via)
+{
+    size_t count = 0;
+    const struct members *members = gossip_members(net->fleet->gossip);
+    for (size_t i = 0; i < members->count; i++) {
+        const struct node_id *id = &members->nodes[i]->id;
+        if (members_is_self(members, members->nodes[i]) || node_id_equal(id, node) ||
+            !fleet_is_counted(net->fleet, id))
+            continue;
+        if (!random_below(&net->self->random, ++count))
+            *ret_via = *id;
+    }
+    return count > 0;
+}
+
+void links_try_detour(struct net *net, const struct node_id *node)
+{
+    struct node_id via;
+    if (is_under_way(net, node) || links_count_detours(net) >= LINKS_DETOUR_COUNT_MAX ||
+        !choose_via(net, node, &via))
+        return;
+    links_detour(net, &(struct link){.node = *node, .far = *node, .via = via});
 }

@@ -6,6 +6,20 @@
 // nothing for a while is closed. Who is at the other end is proved by the datagram key that the keys
 // record of that very node names; a caller says and signs which node it is, and sends its records along
 // (proto/caller.h). What comes in over links is handled by inbox/inbox.h.
+//
+// A detour is a link to a node that cannot be reached but by way of a third, which relays it:
+//
+//   A ---- direct link ----> C ---- direct link ----> B       the wire between A and B is missing
+//   A ======= DETOUR {to B, from A, channel, bytes} ====> B   a link of its own, with a handshake of its own
+//
+// The bytes of a link (proto/stream.h) travel inside messages to a member that both hear, so who is at the
+// other end is proved as on any link, and the one between reads, changes and invents nothing. It passes on
+// what the author itself hands over, one step far, to members it counts. Whatever is lost on the way breaks
+// the link, as a closed connection would.
+//
+// A detour is tried where an answer is overdue that everybody waits for (ownership/takeover.h), each time by
+// way of another member. Of several links to a node the one that was heard last is used, so the wire is taken
+// again when it is back.
 #ifndef NODE_CORE_TRANSPORT_LINKS_H
 #define NODE_CORE_TRANSPORT_LINKS_H
 
@@ -20,6 +34,10 @@ struct net;
 enum {
     LINKS_IDLE_MS = 60 * 1000,
     LINKS_WAITING_BYTES_MAX = 4 * 1024 * 1024, // beyond it the link is given up
+    LINKS_DETOUR_TRIES = 3,                    // questions in vain before one goes another way
+    LINKS_DETOUR_PATIENCE_MS = 3000,           // one that was not heard for so long is not the way either
+    LINKS_DETOUR_SILENT_MS = 10000,            // said into one without a word in return: it is given up
+    LINKS_DETOUR_COUNT_MAX = 64,               // our own and accepted
 };
 
 struct link {
@@ -38,7 +56,7 @@ struct link {
     uint64_t opened_ms, used_ms;
     uint64_t heard_ms;       // 0: never
     uint64_t unheard_ms;     // what was said first since then; 0: nothing
-    struct node_id via, far; // of a detour (detour.h): over whom, and to whom; else zero
+    struct node_id via, far; // of a detour: over whom, and to whom; else zero
     uint64_t channel;        // of a detour
     size_t unread_size;      // written since all of it had gone out, as far as we were told
     struct buffer requests;  // {type u8, size u32, body}*: see inbox/inbox.h
@@ -89,7 +107,12 @@ void links_drained(struct net *net, uint64_t id);       // all that was written 
 bool links_is_full(const struct net *net, const struct link *link);
 void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body); // to `requests` or `waiting`
 
+// --- by way of a third ---
+
 bool links_is_detour(const struct link *link);
+size_t links_count_detours(const struct net *net); // our own and accepted
+// Opens one to the node by way of some other member, unless one is being tried or there are too many.
+void links_try_detour(struct net *net, const struct node_id *node);
 // A link by way of a third, in the shape of this one: `node` where we call, `far`, `via`, `channel` where it
 // was accepted, `is_accepted`.
 struct link *links_detour(struct net *net, const struct link *shape);
