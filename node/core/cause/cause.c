@@ -8,10 +8,7 @@
 #include "node/core/cause/ends.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
-#include "node/core/ledger/known.h"
 #include "node/core/self/self.h"
-#include "proto/definition.h"
-#include "proto/frame.h"
 #include "proto/ids.h"
 
 #include <stdio.h>

@@ -1,7 +1,5 @@
 #include "node/core/cause/causes.h"
 
-#include "proto/bytes.h"
-
 #include <string.h>
 
 void causes_load(struct causes *causes, struct bytes boot_done)

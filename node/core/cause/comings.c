@@ -4,14 +4,12 @@
 #include "crdt/directory_node.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "node/core/cause/cause.h"
 #include "node/core/cause/causes.h"
 #include "node/core/cause/member_change.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
 #include "proto/definition.h"
-#include "proto/ids.h"
 #include "proto/sorted.h"
 
 #include <stdio.h>

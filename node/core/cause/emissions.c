@@ -2,15 +2,12 @@
 
 #include "crdt/authority_log.h"
 #include "crdt/event_set.h"
-#include "node/core/cause/cause.h"
 #include "node/core/cause/causes.h"
 #include "node/core/effect.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/clock.h"
-#include "node/core/self/intake_outcome.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "proto/bytes.h"
 #include "proto/ids.h"
 
 #include <stdio.h>

@@ -15,7 +15,6 @@
 #include "node/core/transport/peers.h"
 #include "proto/address.h"
 #include "proto/beacon.h"
-#include "proto/bytes.h"
 #include "proto/ids.h"
 #include "proto/limits.h"
 

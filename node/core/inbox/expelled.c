@@ -6,7 +6,6 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/effect.h"
-#include "node/core/job/jobs.h"
 #include "node/core/job/story.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
@@ -14,14 +13,11 @@
 #include "node/core/self/self.h"
 #include "node/core/state.h"
 #include "node/core/transport/links.h"
-#include "node/core/transport/net.h"
 #include "node/core/transport/sync.h"
 #include "proto/bytes.h"
 #include "proto/ids.h"
 #include "proto/message.h"
 #include "proto/stream.h"
-
-#include <stdlib.h>
 
 enum { EXPELLED_PROOF_BYTES_MAX = 48 * 1024 };
 

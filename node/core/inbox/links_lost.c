@@ -1,6 +1,5 @@
 #include "node/core/inbox/links_lost.h"
 
-#include "node/core/api/api.h"
 #include "node/core/api/told.h"
 #include "node/core/state.h"
 #include "node/core/transport/links.h"

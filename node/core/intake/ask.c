@@ -16,10 +16,7 @@
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
-#include "node/core/transport/net.h"
-#include "proto/bytes.h"
 #include "proto/control.h"
-#include "proto/ids.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 

@@ -19,17 +19,14 @@
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
 #include "proto/authority.h"
-#include "proto/bytes.h"
 #include "proto/envelope.h"
 #include "proto/ids.h"
 #include "proto/join.h"
 #include "proto/limits.h"
 #include "proto/message.h"
-#include "proto/stream.h"
 #include "proto/token.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 enum {

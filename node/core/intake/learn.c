@@ -6,7 +6,6 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/calendar/due.h"
-#include "node/core/cause/causes.h"
 #include "node/core/cause/ends.h"
 #include "node/core/event.h"
 #include "node/core/intake/intake.h"

@@ -1,7 +1,6 @@
 #include "node/core/intake/past.h"
 
 #include "crdt/table.h"
-#include "crdt/table_job.h"
 #include "crdt/table_record.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/trigger_error.h"
@@ -16,7 +15,6 @@
 #include "node/core/ledger/history.h"
 #include "node/core/ledger/known.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/runs.h"
 #include "node/core/schedule/schedule.h"
@@ -26,9 +24,7 @@
 #include "proto/arena.h"
 #include "proto/control.h"
 #include "proto/definition.h"
-#include "proto/ids.h"
 #include "proto/ledger.h"
-#include "proto/limits.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -15,10 +15,7 @@
 #include "node/core/self/self.h"
 #include "proto/arena.h"
 #include "proto/definition.h"
-#include "proto/ids.h"
 #include "proto/ledger.h"
-#include "proto/limits.h"
-#include "proto/name.h"
 #include "proto/sorted.h"
 
 #include <stdio.h>

@@ -6,17 +6,11 @@
 #include "gossip/claims.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "gossip/rumor.h"
-#include "node/core/effect.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "proto/arena.h"
-#include "proto/bytes.h"
-#include "proto/envelope.h"
 #include "proto/ids.h"
-#include "proto/limits.h"
-#include "proto/member.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -9,10 +9,8 @@
 #include "node/core/event.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
-#include "proto/address.h"
 #include "proto/control.h"
 #include "proto/ids.h"
-#include "proto/member.h"
 
 #include <string.h>
 

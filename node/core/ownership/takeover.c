@@ -8,7 +8,6 @@
 #include "node/core/ledger/known.h"
 #include "node/core/ledger/retry.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/replication/ledger.h"
 #include "node/core/replication/provisional.h"
 #include "node/core/run/coalesce.h"
 #include "node/core/run/runs.h"
@@ -16,13 +15,8 @@
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
-#include "node/core/transport/net.h"
 #include "node/core/trigger/triggers.h"
 #include "proto/arena.h"
-#include "proto/bytes.h"
-#include "proto/ids.h"
-#include "proto/ledger.h"
-#include "proto/message.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,5 @@
 #include "node/core/ownership/takeover.h"
 
-#include "crdt/directory.h"
-#include "crdt/directory_node.h"
 #include "crdt/table_job.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
@@ -9,10 +7,6 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "proto/bytes.h"
-#include "proto/ids.h"
-#include "proto/ledger.h"
-#include "proto/name.h"
 #include "proto/sorted.h"
 
 #include <stdio.h>

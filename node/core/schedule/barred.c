@@ -4,7 +4,6 @@
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/known.h"
-#include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/schedule/stall.h"

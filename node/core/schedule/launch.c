@@ -1,7 +1,6 @@
 #include "node/core/schedule/launch.h"
 
 #include "node/core/cause/cause.h"
-#include "node/core/cause/causes.h"
 #include "node/core/cause/comings.h"
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/known.h"

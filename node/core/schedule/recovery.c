@@ -5,7 +5,6 @@
 #include "gossip/gossip.h"
 #include "node/core/calendar/due.h"
 #include "node/core/cause/cause.h"
-#include "node/core/cause/causes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/job/start_time.h"
@@ -24,7 +23,6 @@
 #include "proto/ids.h"
 #include "proto/ledger.h"
 #include "proto/limits.h"
-#include "proto/name.h"
 
 #include <stdio.h>
 #include <string.h>

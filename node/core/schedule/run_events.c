@@ -1,7 +1,6 @@
 #include "node/core/schedule/run_events.h"
 
 #include "node/core/cause/cause.h"
-#include "node/core/cause/causes.h"
 #include "node/core/cause/ends.h"
 #include "node/core/client/answer.h"
 #include "node/core/event.h"
@@ -11,7 +10,6 @@
 #include "node/core/ledger/known.h"
 #include "node/core/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce.h"
 #include "node/core/run/log.h"
@@ -27,7 +25,6 @@
 #include "proto/ledger.h"
 
 #include <stdio.h>
-#include <string.h>
 
 enum {
     RUNS_START_AGAIN_MS = 3000, // no answer to START: ask again

@@ -2,18 +2,13 @@
 
 #include "node/core/calendar/due.h"
 #include "node/core/cause/cause.h"
-#include "node/core/cause/causes.h"
 #include "node/core/job/jobs.h"
-#include "node/core/ledger/known.h"
 #include "node/core/ledger/occurrence.h"
-#include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce.h"
-#include "node/core/run/runs.h"
 #include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
 #include "proto/ids.h"
-#include "proto/ledger.h"
 #include "proto/limits.h"
 
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,

@@ -7,15 +7,11 @@
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/core/job/start_time.h"
-#include "node/core/ledger/known.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/schedule/misfire.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
-#include "proto/frame.h"
 #include "proto/ids.h"
-#include "proto/ledger.h"
 
 bool schedule_is_possible(const struct schedule *schedule, const struct job *job)
 {

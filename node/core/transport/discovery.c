@@ -9,8 +9,6 @@
 #include "node/core/self/self.h"
 #include "node/core/transport/net.h"
 #include "node/core/transport/peers.h"
-#include "proto/address.h"
-#include "proto/beacon.h"
 #include "proto/bytes.h"
 #include "proto/datagram.h"
 

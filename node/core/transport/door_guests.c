@@ -5,8 +5,6 @@
 #include "node/core/self/self.h"
 #include "node/core/transport/net.h"
 #include "proto/authority.h"
-#include "proto/envelope.h"
-#include "proto/ids.h"
 
 #include <stdlib.h>
 #include <string.h>

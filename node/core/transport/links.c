@@ -10,12 +10,7 @@
 #include "node/core/self/self.h"
 #include "node/core/transport/door_guests.h"
 #include "node/core/transport/net.h"
-#include "proto/address.h"
-#include "proto/bytes.h"
-#include "proto/ids.h"
 #include "proto/limits.h"
-#include "proto/message.h"
-#include "proto/stream.h"
 
 #include <stdlib.h>
 #include <string.h>

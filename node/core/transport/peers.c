@@ -11,11 +11,7 @@
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
 #include "node/core/transport/sync.h"
-#include "proto/address.h"
-#include "proto/bytes.h"
 #include "proto/datagram.h"
-#include "proto/datagram_local.h"
-#include "proto/ids.h"
 
 #include <stdlib.h>
 #include <string.h>

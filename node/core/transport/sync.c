@@ -7,16 +7,13 @@
 #include "crdt/reconcile.h"
 #include "crdt/table.h"
 #include "crdt/table_record.h"
-#include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "gossip/random.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
-#include "proto/bytes.h"
 #include "proto/envelope.h"
-#include "proto/ids.h"
 #include "proto/message.h"
 
 #include <stdlib.h>

@@ -13,7 +13,6 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/story.h"
 #include "node/core/run/coalesce.h"
-#include "node/core/run/runs.h"
 #include "node/core/schedule/barred.h"
 #include "node/core/schedule/recovery.h"
 #include "node/core/schedule/schedule.h"
