@@ -1,4 +1,4 @@
-// commands.h - what the command table calls: one function per command, each in the file of its name.
+// commands.h - what the command table calls: one function per command, in the file of its name or its kin.
 //
 // Each returns the exit status (enum command_status) after saying on stderr, in one line, what went wrong.
 #ifndef NODE_CLI_COMMANDS_H

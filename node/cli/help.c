@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cli/commands.h"
+#include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 
@@ -85,4 +86,13 @@ int commands_help(const struct command_line *line)
     if (!command)
         return print_usage("unknown command `%s`; `katydid help` lists them", name);
     return help_print_command(command);
+}
+
+int commands_version(const struct command_line *line)
+{
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:s}", "version", KATYDID_VERSION));
+    else
+        printf("katydid %s\n", KATYDID_VERSION);
+    return COMMAND_DONE;
 }

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "proto/name.h"
+
 static const char *home(void)
 {
     const char *home = getenv("HOME");
@@ -53,4 +55,16 @@ const char *place_login(void)
 {
     const struct passwd *user = getpwuid(geteuid());
     return user ? user->pw_name : "";
+}
+
+const char *place_user(void)
+{
+    const char *caller = getenv("SUDO_USER");
+    if (geteuid() != 0) {
+        const char *login = place_login();
+        return name_is_valid(bytes_of_text(login)) ? login : NULL;
+    }
+    if (!caller || strcmp(caller, "root") == 0 || !name_is_valid(bytes_of_text(caller)))
+        return NULL;
+    return caller;
 }

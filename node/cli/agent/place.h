@@ -1,4 +1,4 @@
-// place.h - where things are on this machine: the agent's directory, the person's keys.
+// place.h - where a command is typed and by whom: the agent's directory, the person's keys and login.
 #ifndef NODE_CLI_AGENT_PLACE_H
 #define NODE_CLI_AGENT_PLACE_H
 
@@ -12,5 +12,9 @@ char *place_dir(const struct command_line *line);
 char *place_keys(const struct command_line *line, const struct fleet_id *fleet);
 // The login somebody types under: of the process's user. "" when the system does not know it.
 const char *place_login(void);
+
+// Whose rights a job gets when nobody says so: the caller's login; under sudo, who called it. NULL for root
+// itself: that must be written out.
+const char *place_user(void);
 
 #endif

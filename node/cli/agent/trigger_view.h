@@ -1,14 +1,21 @@
-// trigger_view.h - one trigger as people and scripts see it: in a line of a table, and in JSON.
+// trigger_view.h - triggers as people and scripts see them: in a line of a table, in JSON, in plain words.
 #ifndef NODE_CLI_AGENT_TRIGGER_VIEW_H
 #define NODE_CLI_AGENT_TRIGGER_VIEW_H
 
 #include "node/cli/job/zone_file.h"
 #include "node/cli/output/document.h"
+#include "node/core/calendar/text/explain.h"
 #include "proto/definition.h"
 
 // Appends "30 2 * * *", "every 5m", "at Sun 02:30", "after backup-nas ok", "event usb/*".
 void trigger_view_text(const struct definition_trigger *trigger, const struct zone_file *zone, int64_t now_ms,
                        struct buffer *out);
 json_t *trigger_view_document(const struct definition_trigger *trigger);
+
+// What it means. `out` holds EXPLAIN_TEXT_SIZE. `zone` is the definition's.
+void trigger_view_explain(const struct definition *definition, size_t trigger, const struct zone *zone,
+                          char *out);
+// Bounds, jitter, blackouts: "only the first 12 due times; up to 30s later". "" where there is none.
+void trigger_view_modifiers(const struct definition *definition, char *out);
 
 #endif

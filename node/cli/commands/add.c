@@ -4,7 +4,7 @@
 #include "crdt/scope.h"
 #include "node/cli/agent/cycle.h"
 #include "node/cli/agent/job_view.h"
-#include "node/cli/agent/person.h"
+#include "node/cli/agent/place.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/add_options.h"
@@ -24,7 +24,7 @@ static int read_job(const struct command_line *line, const char *zone, struct ar
 {
     struct job_schema_context context = {
         .zone = zone,
-        .user = person_user(),
+        .user = place_user(),
         .user_hint = "as root, say with whose rights the job runs: --user NAME, or --user root",
         .now_ms = clock_wall_ms(),
     };

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/cli/agent/host.h"
+#include "node/cli/agent/option.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/print.h"
@@ -21,9 +21,9 @@ static int add_listen(const struct command_line *line, struct words *words)
         struct address address;
         if (i == LIMIT_ADDRESS_COUNT_MAX)
             return print_usage("--listen: at most %d addresses", LIMIT_ADDRESS_COUNT_MAX);
-        if (!address_parse(text, HOST_PORT_DEFAULT, &address))
+        if (!address_parse(text, OPTION_PORT_DEFAULT, &address))
             return print_usage("--listen %s: write a numeric address and a port, like 0.0.0.0:%d or [::]:%d",
-                               text, HOST_PORT_DEFAULT, HOST_PORT_DEFAULT);
+                               text, OPTION_PORT_DEFAULT, OPTION_PORT_DEFAULT);
         words->items[words->count++] = "--listen";
         words->items[words->count++] = text;
     }
@@ -40,7 +40,7 @@ static int read_places(const struct command_line *line, const char *option,
         snprintf(where, sizeof where, "--%s", option);
         if (i == LIMIT_ADDRESS_COUNT_MAX)
             return print_usage("%s: at most %d addresses", where, LIMIT_ADDRESS_COUNT_MAX);
-        status = host_check(where, text);
+        status = option_check_host(where, text);
         places[i] = text;
         *ret_count = i + 1;
     }

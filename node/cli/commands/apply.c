@@ -6,7 +6,7 @@
 #include "crdt/scope.h"
 #include "node/cli/agent/cycle.h"
 #include "node/cli/agent/job_view.h"
-#include "node/cli/agent/person.h"
+#include "node/cli/agent/place.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/diff.h"
@@ -354,7 +354,7 @@ static int read_files(const struct command_line *line, struct job_set *set)
 {
     const char *user = command_line_find(line, "user");
     struct job_schema_context context = {
-        .user = user ? user : person_user(),
+        .user = user ? user : place_user(),
         .user_hint = "as root, say with whose rights it runs: `user: NAME` in the file, or apply --user NAME",
         .now_ms = clock_wall_ms(),
     };

@@ -5,7 +5,7 @@
 
 #include "node/cli/agent/cycle.h"
 #include "node/cli/agent/job_view.h"
-#include "node/cli/agent/trigger_words.h"
+#include "node/cli/agent/trigger_view.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/job_set.h"
 #include "node/cli/job/preview.h"
@@ -136,7 +136,7 @@ static json_t *list_triggers(const struct definition *definition, const struct p
     json_t *list = json_array();
     for (size_t i = 0; i < definition->trigger_count; i++) {
         char words[EXPLAIN_TEXT_SIZE] = "";
-        trigger_words_print(definition, i, preview->zone.zone, words);
+        trigger_view_explain(definition, i, preview->zone.zone, words);
         json_array_append_new(list, document_text(words));
         if (!is_json)
             print_line("  %s    %s", i ? "or  " : "when", words);
@@ -161,7 +161,7 @@ static json_t *check_job(const struct definition *definition, bool is_json)
     json_t *object = json_object();
     json_object_set_new(object, "job", json_string(job_view_short(job)));
     json_object_set_new(object, "when", list_triggers(definition, &preview, is_json));
-    trigger_words_modifiers(definition, modifiers);
+    trigger_view_modifiers(definition, modifiers);
     json_object_set_new(object, "but", document_text_or_null(modifiers));
     if (modifiers[0] && !is_json)
         print_line("  but     %s", modifiers);

@@ -9,8 +9,7 @@
 #include <unistd.h>
 
 #include "node/cli/agent/keystore.h"
-#include "node/cli/agent/node_options.h"
-#include "node/cli/agent/person.h"
+#include "node/cli/agent/option.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/crontab_import.h"
@@ -143,7 +142,7 @@ static int take_path(const struct command_line *line, struct crontab_import *imp
     if (is_folder && part_expression(path))
         source->user = user ? user : "root"; // as cron runs these folders
     else if (!names_users(line, path) && !(is_folder && !user))
-        source->user = user ? user : person_user();
+        source->user = user ? user : place_user();
     else if (user)
         return print_usage("--user goes with a crontab that names no users; the lines of this one do");
     if (!source->user && !is_folder && !names_users(line, path))
@@ -202,7 +201,7 @@ static void find_own_name(const struct command_line *line, char ret_name[NAME_RO
     struct pin pin;
     char *directory = place_dir(line), *path = keystore_path(directory, "runner");
     int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    node_options_host_name(ret_name);
+    option_host_name(ret_name);
     if (folder >= 0 && pin_load(folder, &pin) == 0)
         memcpy(ret_name, pin.node_name, NAME_ROOM);
     if (folder >= 0)
@@ -222,7 +221,7 @@ int commands_import(const struct command_line *line)
     if (is_anywhere && !is_here)
         return print_usage("--node and --anywhere together; choose one");
     find_own_name(line, node);
-    int status = node_options_name(line, "node", node);
+    int status = option_name(line, "node", node);
     zone_file_open_local(&zone);
     struct crontab_import_source source = {
         .node = is_anywhere ? NULL : node, .zone = zone.name, .checks_users = is_here && !is_anywhere};

@@ -6,9 +6,8 @@
 
 #include "node/cli/agent/birth.h"
 #include "node/cli/agent/keystore.h"
-#include "node/cli/agent/node_options.h"
+#include "node/cli/agent/option.h"
 #include "node/cli/agent/passphrase.h"
-#include "node/cli/agent/person.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/document.h"
@@ -53,13 +52,13 @@ static void forget(struct making *making)
 
 static int read_options(const struct command_line *line, struct making *making)
 {
-    node_options_host_name(making->node_name);
-    int status = node_options_name(line, "name", making->node_name);
+    option_host_name(making->node_name);
+    int status = option_name(line, "name", making->node_name);
     memcpy(making->fleet_name, making->node_name, NAME_ROOM);
     if (status == COMMAND_DONE)
-        status = node_options_name(line, "fleet", making->fleet_name);
+        status = option_name(line, "fleet", making->fleet_name);
     if (status == COMMAND_DONE)
-        status = node_options_labels(line, &making->arena, &making->labels);
+        status = option_labels(line, &making->arena, &making->labels);
     if (status == COMMAND_DONE && command_line_has(line, "passphrase"))
         status = passphrase_ask(true, &making->passphrase);
     return status;
@@ -204,7 +203,7 @@ static void print_made(const struct command_line *line, const struct making *mak
     print_line("next       katydid agent%s%s", command_line_has(line, "dir") ? " --dir " : "",
                command_line_has(line, "dir") ? directory : "");
     print_line("           katydid add hello --every 1m%s --shell \"echo hello\"",
-               person_user() ? "" : " --user root");
+               place_user() ? "" : " --user root");
 }
 
 static int make_and_save(const struct command_line *line, struct making *making, const struct agent_dir *dir)

@@ -1,4 +1,4 @@
-// `jobs`, `show`: the table, and one job with everything about it.
+// `jobs`, `show`, `export`: the table, and one job with everything about it.
 #include <stdio.h>
 #include <string.h>
 
@@ -9,8 +9,8 @@
 #include "node/cli/job/job_yaml.h"
 #include "node/cli/output/grid.h"
 #include "node/cli/output/local_time.h"
-#include "node/cli/output/outcome.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/terminal.h"
 #include "node/io/clock.h"
 
 struct list {
@@ -49,7 +49,7 @@ static void add_last(struct grid *grid, const struct job_view *view, const struc
         grid_add(grid, "-");
     else
         grid_add_colour(grid, text,
-                        view->row->running ? TERMINAL_BLUE : outcome_colour(view->row->last_status));
+                        view->row->running ? TERMINAL_BLUE : terminal_colour_of(view->row->last_status));
 }
 
 static void add_row(struct list *list, const struct job_view *view)
@@ -274,6 +274,38 @@ int commands_show(const struct command_line *line)
         zone_file_open_local(&shown.zone);
         status = command_line_has(line, "json") ? print_document(&shown) : print_job(&shown);
     }
+    session_close(&session);
+    return status;
+}
+
+// ---- export: the table as YAML that `apply` would find unchanged ----
+
+struct exported {
+    struct buffer yaml;
+    size_t count;
+};
+
+static int add_job(void *context, const struct job_view *view)
+{
+    struct exported *exported = context;
+    job_yaml_print(&view->signed_.definition, job_view_short(view->job), &exported->yaml);
+    exported->count++;
+    return COMMAND_DONE;
+}
+
+int commands_export(const struct command_line *line)
+{
+    struct session session;
+    struct exported exported = {0};
+    int status = session_open(line, &session);
+    if (status == COMMAND_DONE)
+        status = job_view_each(&session.client, &session.trust, add_job, &exported);
+    if (status == COMMAND_DONE) {
+        const struct buffer *yaml = &exported.yaml;
+        printf("katydid: 1\njobs:%s\n", exported.count ? "" : " {}");
+        fwrite(yaml->size ? yaml->data : (const uint8_t *)"", 1, yaml->size, stdout);
+    }
+    buffer_deinit(&exported.yaml);
     session_close(&session);
     return status;
 }

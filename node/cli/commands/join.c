@@ -11,10 +11,10 @@
 
 #include "node/cli/agent/birth.h"
 #include "node/cli/agent/call.h"
-#include "node/cli/agent/host.h"
+#include "node/cli/agent/client.h"
 #include "node/cli/agent/joiner.h"
 #include "node/cli/agent/newcomer.h"
-#include "node/cli/agent/node_options.h"
+#include "node/cli/agent/option.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/agent/roster.h"
 #include "node/cli/commands.h"
@@ -120,7 +120,7 @@ static int take_places(const struct command_line *line, struct token *token)
     int status = COMMAND_DONE;
     for (size_t i = 0; status == COMMAND_DONE && (text = command_line_find_nth(line, "at", i)); i++) {
         struct lookup host = {.count = 0};
-        status = host_find("--at", text, token->addresses[0].port, &host);
+        status = option_find_host("--at", text, token->addresses[0].port, &host);
         if (i == 0 && status == COMMAND_DONE)
             token->address_count = 0;
         for (size_t k = 0; k < host.count && token->address_count < COUNT_OF(token->addresses); k++)
@@ -390,8 +390,8 @@ static void forget(struct joining *joining)
 int commands_join(const struct command_line *line)
 {
     struct joining joining = {.socket = -1, .is_chosen = command_line_has(line, "name")};
-    node_options_host_name(joining.name);
-    int status = node_options_name(line, "name", joining.name);
+    option_host_name(joining.name);
+    int status = option_name(line, "name", joining.name);
     if (status == COMMAND_DONE)
         status = read_token(line, &joining.token);
     if (status == COMMAND_DONE)
@@ -414,5 +414,40 @@ int commands_join(const struct command_line *line)
     }
     free(former);
     forget(&joining);
+    return status;
+}
+
+// ---- rejoin: tells the agent where a node of its fleet is now, after all it knew of have moved ----
+
+static int rejoin(const struct command_line *line, struct client *client, const struct lookup *host)
+{
+    char texts[LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_ROOM];
+    const char *names[LIMIT_ADDRESS_COUNT_MAX];
+    for (size_t i = 0; i < host->count; i++) {
+        address_print(&host->addresses[i], texts[i]);
+        names[i] = texts[i];
+    }
+    const struct control_request request = {
+        .kind = CONTROL_REJOIN, .names = names, .name_count = host->count};
+    client->awaited = "a node to answer there";
+    if (client_tell(client, &request) != COMMAND_DONE)
+        return client_end(client);
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:s}", "text", client->end.text));
+    else
+        print_line("%s", client->end.text);
+    return COMMAND_DONE;
+}
+
+int commands_rejoin(const struct command_line *line)
+{
+    struct client client = {.socket = -1};
+    struct lookup host;
+    int status = option_find_host("rejoin", command_line_argument(line, 0), OPTION_PORT_DEFAULT, &host);
+    if (status == COMMAND_DONE)
+        status = client_open(line, &client);
+    if (status == COMMAND_DONE)
+        status = rejoin(line, &client, &host);
+    client_close(&client);
     return status;
 }

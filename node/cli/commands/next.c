@@ -5,8 +5,9 @@
 #include <string.h>
 
 #include "node/cli/agent/job_view.h"
+#include "node/cli/agent/option.h"
 #include "node/cli/agent/session.h"
-#include "node/cli/agent/trigger_words.h"
+#include "node/cli/agent/trigger_view.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/job_time.h"
 #include "node/cli/job/preview.h"
@@ -14,7 +15,6 @@
 #include "node/cli/output/grid.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/time_option.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/instant.h"
 #include "node/core/calendar/text/dst_note.h"
@@ -42,7 +42,7 @@ static int read_range(const struct command_line *line, const struct zone *zone, 
     *ret = (struct range){.count = NEXT_COUNT_DEFAULT};
     if (count && !command_line_parse_count(count, NEXT_COUNT_MAX, &ret->count))
         return print_usage("--count %s: write a number from 1 to %d", count, NEXT_COUNT_MAX);
-    int status = time_option_read(line, "from", &context, &start);
+    int status = option_time(line, "from", &context, &start);
     // A due time at FROM itself is shown.
     ret->after_ms = command_line_has(line, "from") ? start.ms - 1 : start.ms;
     return status;
@@ -187,7 +187,7 @@ static void print_waits(const struct definition *definition, const struct zone *
         char words[EXPLAIN_TEXT_SIZE] = "";
         if (due_has_calendar(&definition->triggers[i]))
             continue;
-        trigger_words_print(definition, i, zone, words);
+        trigger_view_explain(definition, i, zone, words);
         print_line("%s%s", is_first ? "" : "or ", words);
         is_first = false;
     }

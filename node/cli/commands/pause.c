@@ -3,11 +3,11 @@
 
 #include "crdt/scope.h"
 #include "node/cli/agent/job_view.h"
+#include "node/cli/agent/option.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/time_option.h"
 #include "node/core/calendar/duration.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/io/clock.h"
@@ -43,7 +43,7 @@ static int read_end(const struct command_line *line, int64_t *ret_until_ms)
         return COMMAND_DONE;
     zone_file_open_local(&zone);
     struct typed_time_context context = {zone.zone, now_ms, TYPED_TIME_FUTURE};
-    int status = time_option_read(line, "until", &context, &time);
+    int status = option_time(line, "until", &context, &time);
     if (status != COMMAND_DONE)
         return status;
     if (time.ms <= now_ms)

@@ -4,15 +4,15 @@
 #include <string.h>
 
 #include "node/cli/agent/job_view.h"
+#include "node/cli/agent/option.h"
 #include "node/cli/agent/run_ref.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/job_time.h"
 #include "node/cli/output/grid.h"
 #include "node/cli/output/local_time.h"
-#include "node/cli/output/outcome.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/time_option.h"
+#include "node/cli/output/terminal.h"
 #include "node/io/clock.h"
 
 enum {
@@ -109,7 +109,7 @@ static void add_row(const struct list *list, const struct control_run *row, stru
     if (!list->has_job)
         grid_add(grid, job_view_short(row->job));
     grid_add(grid, due);
-    grid_add_colour(grid, ledger_status_text(row->status), outcome_colour(row->status));
+    grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
     grid_add(grid, row->node[0] ? row->node : "-");
     grid_add(grid, shown);
     grid_add(grid, took);
@@ -206,7 +206,7 @@ static int read_request(const struct command_line *line, const struct list *list
     const char *limit = command_line_find(line, "limit");
     struct typed_time_context context = {list->zone.zone, clock_wall_ms(), TYPED_TIME_PAST};
     struct typed_time time = {0};
-    int status = time_option_read(line, "since", &context, &time);
+    int status = option_time(line, "since", &context, &time);
     if (status != COMMAND_DONE)
         return status;
     if (limit && !command_line_parse_count(limit, LIMIT_MAX, &request->limit))

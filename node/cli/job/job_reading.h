@@ -1,4 +1,4 @@
-// job_reading.h - one job while it is being read: what job_schema.c, job_trigger.c and job_modifier.c share.
+// job_reading.h - one job while it is being read: what job_schema.c, job_trigger.c and job_plain.c share.
 //
 // A reader of a key takes its value, writes what it means into the definition, and returns false with the
 // error filled where it means nothing. Keys are read in the order of the table in job_schema.c.

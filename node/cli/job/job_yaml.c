@@ -4,8 +4,196 @@
 #include <string.h>
 
 #include "node/cli/job/job_plain.h"
+#include "node/cli/job/job_trigger.h"
 #include "node/cli/job/yaml_writer.h"
+#include "node/core/calendar/due.h"
 #include "node/core/calendar/duration.h"
+
+// ---- when: triggers, zone and what bends due times ----
+
+static void add_period(struct buffer *out, const struct definition_trigger *trigger)
+{
+    char text[DURATION_TEXT_SIZE];
+    duration_print(trigger->period_ms, text);
+    buffer_add_text(out, "{period: ");
+    yaml_writer_value(out, text);
+    buffer_add_text(out, trigger->from_end ? ", from: end" : ", anchor: ");
+    if (!trigger->from_end)
+        yaml_writer_instant(out, trigger->anchor_ms);
+    buffer_add_text(out, "}");
+}
+
+static void add_instants(struct buffer *out, const struct definition *definition)
+{
+    uint64_t expires_ms = 0;
+    size_t shown = 0;
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        for (size_t k = 0; trigger->kind == DEFINITION_AT && k < trigger->instant_count; k++) {
+            if (shown == 0)
+                yaml_writer_key(out, "at");
+            buffer_add_text(out, shown++ ? ", " : "[");
+            yaml_writer_instant(out, trigger->instants_ms[k]);
+            expires_ms = trigger->expires_ms;
+        }
+    }
+    if (shown)
+        buffer_add_text(out, "]\n");
+    yaml_writer_duration(out, "expires", expires_ms);
+}
+
+static void add_expression(struct buffer *out, const struct definition_trigger *trigger)
+{
+    yaml_writer_value(out, trigger->expression);
+}
+
+static void add_event(struct buffer *out, const struct definition_trigger *trigger)
+{
+    size_t shown = 0;
+    yaml_writer_text_entry(out, &shown, "name", trigger->name);
+    if (trigger->where.count)
+        yaml_writer_labels_entry(out, &shown, "from", &trigger->where);
+    else if (trigger->from != DEFINITION_FROM_OPERATORS)
+        yaml_writer_text_entry(out, &shown, "from", definition_from_words[trigger->from]);
+    yaml_writer_span_entry(out, &shown, "quiet_for", trigger->quiet_ms);
+    yaml_writer_span_entry(out, &shown, "throttle", trigger->throttle_ms);
+    buffer_add_text(out, "}");
+}
+
+static void add_file(struct buffer *out, const struct definition_trigger *trigger)
+{
+    size_t shown = 0;
+    yaml_writer_text_entry(out, &shown, "path", trigger->path);
+    yaml_writer_text_entry(out, &shown, "match", trigger->name);
+    yaml_writer_bits_entry(out, &shown, trigger->changes, definition_file_changes);
+    yaml_writer_span_entry(out, &shown, "quiet_for", trigger->quiet_ms);
+    yaml_writer_span_entry(out, &shown, "throttle", trigger->throttle_ms);
+    buffer_add_text(out, "}");
+}
+
+static void add_after(struct buffer *out, const struct definition_trigger *trigger)
+{
+    size_t shown = 0;
+    yaml_writer_entry(out, &shown, "jobs");
+    for (size_t i = 0; i < trigger->job_count; i++) {
+        buffer_add_text(out, i ? ", " : "[");
+        yaml_writer_value(out, trigger->jobs[i]);
+    }
+    buffer_add_text(out, "]");
+    yaml_writer_text_entry(out, &shown, "outcome", definition_outcomes[trigger->outcome]);
+    if (trigger->job_count > 1)
+        yaml_writer_text_entry(out, &shown, "wait", trigger->all ? "all" : "any");
+    yaml_writer_text_entry(out, &shown, "match", trigger->latest ? "latest" : NULL);
+    buffer_add_text(out, "}");
+}
+
+static void add_boot(struct buffer *out, const struct definition_trigger *trigger)
+{
+    size_t shown = 0;
+    yaml_writer_span_entry(out, &shown, "delay", trigger->delay_ms);
+    buffer_add_text(out, shown ? "}" : "true");
+}
+
+static void add_member(struct buffer *out, const struct definition_trigger *trigger)
+{
+    size_t shown = 0;
+    yaml_writer_bits_entry(out, &shown, trigger->changes, definition_member_changes);
+    yaml_writer_labels_entry(out, &shown, "where", &trigger->where);
+    yaml_writer_text_entry(out, &shown, "node", trigger->node);
+    buffer_add_text(out, "}");
+}
+
+// All triggers of one kind: one, or a list of them.
+static void add_triggers(struct buffer *out, const struct definition *definition,
+                         enum definition_trigger_kind kind)
+{
+    static void (*const PRINT[])(struct buffer *, const struct definition_trigger *) = {
+        [DEFINITION_CRON] = add_expression, [DEFINITION_EVERY] = add_period, [DEFINITION_EVENT] = add_event,
+        [DEFINITION_AFTER] = add_after,     [DEFINITION_BOOT] = add_boot,    [DEFINITION_MEMBER] = add_member,
+        [DEFINITION_FILE] = add_file,
+    };
+    size_t count = due_count_kind(definition, kind), shown = 0;
+    if (!count)
+        return;
+    yaml_writer_key(out, job_trigger_name(kind));
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        if (definition->triggers[i].kind != kind)
+            continue;
+        if (count > 1)
+            buffer_add_text(out, shown++ ? ", " : "[");
+        PRINT[kind](out, &definition->triggers[i]);
+    }
+    buffer_add_text(out, count > 1 ? "]\n" : "\n");
+}
+
+static void add_instant_key(struct buffer *out, const char *key, int64_t at_ms)
+{
+    if (!at_ms)
+        return;
+    yaml_writer_key(out, key);
+    yaml_writer_instant(out, at_ms);
+    buffer_add_text(out, "\n");
+}
+
+static void add_blackouts(struct buffer *out, const struct definition *definition)
+{
+    if (!definition->blackout_count)
+        return;
+    yaml_writer_key(out, "blackout");
+    for (size_t i = 0; i < definition->blackout_count; i++) {
+        const struct definition_blackout *blackout = &definition->blackouts[i];
+        size_t shown = 0;
+        buffer_add_text(out, i ? ", " : "[");
+        yaml_writer_text_entry(out, &shown, "cron", blackout->expression);
+        if (blackout->expression) {
+            yaml_writer_span_entry(out, &shown, "for", blackout->length_ms);
+        } else {
+            yaml_writer_entry(out, &shown, "from");
+            yaml_writer_instant(out, blackout->from_ms);
+            yaml_writer_entry(out, &shown, "until");
+            yaml_writer_instant(out, blackout->from_ms + (int64_t)blackout->length_ms);
+        }
+        buffer_add_text(out, "}");
+    }
+    buffer_add_text(out, "]\n");
+}
+
+static void add_catch_up(struct buffer *out, const struct definition *definition)
+{
+    size_t shown = 0;
+    if (!definition->catch_up_within_ms && !definition->catch_up_spread_ms) {
+        yaml_writer_word(out, "catch_up", definition->catch_up, definition_catch_ups);
+        return;
+    }
+    yaml_writer_key(out, "catch_up");
+    yaml_writer_text_entry(out, &shown, "run", definition_catch_ups[definition->catch_up]);
+    yaml_writer_span_entry(out, &shown, "within", definition->catch_up_within_ms);
+    yaml_writer_span_entry(out, &shown, "spread", definition->catch_up_spread_ms);
+    buffer_add_text(out, "}\n");
+}
+
+static void add_modifiers(struct buffer *out, const struct definition *definition)
+{
+    add_catch_up(out, definition);
+    add_instant_key(out, "not_before", definition->not_before_ms);
+    add_instant_key(out, "not_after", definition->not_after_ms);
+    yaml_writer_number(out, "count", definition->due_count);
+    add_blackouts(out, definition);
+}
+
+static void add_schedule(struct buffer *out, const struct definition *definition)
+{
+    add_triggers(out, definition, DEFINITION_CRON);
+    add_triggers(out, definition, DEFINITION_EVERY);
+    add_instants(out, definition);
+    for (int kind = DEFINITION_EVENT; kind <= DEFINITION_FILE; kind++)
+        add_triggers(out, definition, (enum definition_trigger_kind)kind);
+    yaml_writer_text(out, "zone", definition->zone);
+    job_plain_print(out, definition, JOB_PLAIN_WHEN);
+    add_modifiers(out, definition);
+}
+
+// ---- what, where and how ----
 
 static void add_pairs(struct buffer *out, const struct definition *definition)
 {
@@ -99,7 +287,7 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
     yaml_writer_value(out, name);
     buffer_add_text(out, ":\n");
     job_plain_print(out, definition, JOB_PLAIN_FIRST);
-    job_yaml_schedule(out, definition);
+    add_schedule(out, definition);
     add_arguments(out, definition);
     yaml_writer_text(out, "shell", definition->shell);
     job_plain_print(out, definition, JOB_PLAIN_WHO);

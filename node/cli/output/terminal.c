@@ -155,3 +155,24 @@ const char *terminal_reset(enum terminal_colour colour)
 {
     return colour == TERMINAL_PLAIN ? "" : "\x1b[0m";
 }
+
+enum terminal_colour terminal_colour_of(enum ledger_status status)
+{
+    switch (status) {
+    case LEDGER_OK:
+        return TERMINAL_GREEN;
+    case LEDGER_OPEN:
+        return TERMINAL_BLUE;
+    case LEDGER_SKIPPED:
+    case LEDGER_CANCELLED:
+    case LEDGER_BLOCKED:
+        return TERMINAL_YELLOW;
+    case LEDGER_DENIED:
+    case LEDGER_MISSED:
+    case LEDGER_LOST:
+    case LEDGER_TIMEOUT:
+    case LEDGER_FAILED:
+        return TERMINAL_RED;
+    }
+    return TERMINAL_PLAIN;
+}

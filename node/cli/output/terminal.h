@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "proto/bytes.h"
+#include "proto/ledger.h"
 
 enum terminal_colour {
     TERMINAL_PLAIN,
@@ -42,5 +43,7 @@ bool terminal_has_colour(FILE *stream);
 // The sequence that starts a colour, "" for TERMINAL_PLAIN; terminal_reset() ends it.
 const char *terminal_start(enum terminal_colour colour);
 const char *terminal_reset(enum terminal_colour colour);
+
+enum terminal_colour terminal_colour_of(enum ledger_status status);
 
 #endif

@@ -1,0 +1,32 @@
+// option.h - what several commands take alike: names and labels of nodes, hosts, times.
+//
+// Functions that return int give a command_status; what is wrong has been said on stderr.
+#ifndef NODE_CLI_AGENT_OPTION_H
+#define NODE_CLI_AGENT_OPTION_H
+
+#include "node/cli/command_line.h"
+#include "node/cli/output/typed_time.h"
+#include "node/io/lookup.h"
+#include "proto/authority.h"
+
+// The machine's name up to the first dot where it is fit to be one, else "node".
+void option_host_name(char ret_name[NAME_ROOM]);
+// --OPTION NAME; not given, `ret_name` stays.
+int option_name(const struct command_line *line, const char *option, char ret_name[NAME_ROOM]) WARN_UNUSED;
+// Every --label K=V, in the arena.
+int option_labels(const struct command_line *line, struct arena *arena,
+                  struct labels *ret_labels) WARN_UNUSED;
+
+enum { OPTION_PORT_DEFAULT = 5289 };
+
+// Where a person says a machine is: a numeric address or a name, perhaps with a port; without one it is
+// `port`. What is said begins with `where`, the option or argument it was written at.
+int option_check_host(const char *where, const char *text);
+int option_find_host(const char *where, const char *text, uint16_t port, struct lookup *ret_host);
+
+// --from, --until, --since. Says what was made of a time that the clock never shows, or shows twice. Without
+// the option *ret_time is left as it was.
+int option_time(const struct command_line *line, const char *option, const struct typed_time_context *context,
+                struct typed_time *ret_time) WARN_UNUSED;
+
+#endif
