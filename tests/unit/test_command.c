@@ -197,9 +197,7 @@ static void times_are_typed_as_people_say_them(void **state)
 
 static void check_duration(int64_t ms, const char *wanted)
 {
-    char text[PRINT_ROOM];
-    print_duration(ms, text);
-    assert_string_equal(text, wanted);
+    assert_string_equal(print_duration(ms).text, wanted);
 }
 
 static void durations_are_short(void **state)

@@ -45,10 +45,7 @@ struct envelope_signer keystore_signer(const struct keystore_key *key)
 
 char *keystore_path(const char *directory, const char *file)
 {
-    char *path = NULL;
-    if (asprintf(&path, "%s/%s", directory, file) < 0)
-        abort();
-    return path;
+    return print_new("%s/%s", directory, file);
 }
 
 bool keystore_exists(const char *directory)
@@ -130,9 +127,7 @@ static int sync_directory_of(const char *path)
 
 static int write_file(const char *path, const char *text, bool may_replace)
 {
-    char *fresh = NULL;
-    if (asprintf(&fresh, "%s.%ld", path, (long)getpid()) < 0)
-        abort();
+    char *fresh = print_new("%s.%ld", path, (long)getpid());
     int file = open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
     size_t size = strlen(text);
     int error = file < 0 || write(file, text, size) != (ssize_t)size || fsync(file) ? -errno : 0;
@@ -196,11 +191,8 @@ static bool find_hex(const char *text, const char *word, void *out, size_t size)
 
 int keystore_save(const char *path, const struct keystore_key *key, const char *passphrase)
 {
-    char fleet[2 * HASH_SIZE + 1], public_key[2 * PUBLIC_KEY_SIZE + 1],
-        secret[2 * PASSPHRASE_SEALED_SIZE + 1];
+    char secret[2 * PASSPHRASE_SEALED_SIZE + 1];
     uint8_t sealed[PASSPHRASE_SEALED_SIZE];
-    hex_encode(key->fleet.hash.b, HASH_SIZE, fleet);
-    hex_encode(key->public_key.b, PUBLIC_KEY_SIZE, public_key);
     if (passphrase && !passphrase_seal(passphrase, key->seed, sealed))
         return print_failure(
             "not enough memory to seal the key; run it on a larger machine or leave out --passphrase");
@@ -210,8 +202,9 @@ int keystore_save(const char *path, const struct keystore_key *key, const char *
         hex_encode(key->seed, sizeof key->seed, secret);
     char text[KEY_FILE_SIZE_MAX];
     snprintf(text, sizeof text, "katydid-key %d\nrole %s\nfleet %s\nname %s\npublic %s\n%s %s\n",
-             KEY_FILE_VERSION, key->role == KEYSTORE_ROOT ? "root" : "operator", fleet, key->name, public_key,
-             passphrase ? "sealed" : "seed", secret);
+             KEY_FILE_VERSION, key->role == KEYSTORE_ROOT ? "root" : "operator",
+             print_hex(&key->fleet, HASH_SIZE).text, key->name,
+             print_hex(&key->public_key, PUBLIC_KEY_SIZE).text, passphrase ? "sealed" : "seed", secret);
     int error = write_file(path, text, false);
     sodium_memzero(secret, sizeof secret);
     sodium_memzero(text, sizeof text);
@@ -295,11 +288,9 @@ int keystore_load_seen(const char *directory, struct keystore_seen *ret_seen)
 int keystore_save_seen(const char *directory, const struct keystore_seen *seen)
 {
     char *path = keystore_path(directory, SEEN_FILE);
-    char fleet[2 * HASH_SIZE + 1], entry[2 * HASH_SIZE + 1], text[KEY_FILE_SIZE_MAX];
-    hex_encode(seen->fleet.hash.b, HASH_SIZE, fleet);
-    hex_encode(seen->id.b, HASH_SIZE, entry);
-    snprintf(text, sizeof text, "fleet %s\nnumber %llu\nentry %s\n", fleet, (unsigned long long)seen->number,
-             entry);
+    char text[KEY_FILE_SIZE_MAX];
+    snprintf(text, sizeof text, "fleet %s\nnumber %llu\nentry %s\n", print_hex(&seen->fleet, HASH_SIZE).text,
+             (unsigned long long)seen->number, print_hex(&seen->id, HASH_SIZE).text);
     int error = write_file(path, text, true);
     int status = error ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
     free(path);

@@ -46,17 +46,14 @@ int nodes_open(struct session *session, struct directory *ret_directory)
 
 static bool is_called(const struct node_id *id, const char *name, const char *text)
 {
-    char hex[2 * NODE_ID_SIZE + 1];
-    hex_encode(id->b, sizeof id->b, hex);
-    return strcmp(name, text) == 0 || (strlen(text) >= 6 && strncmp(hex, text, strlen(text)) == 0);
+    return strcmp(name, text) == 0 ||
+           (strlen(text) >= 6 && strncmp(print_hex(id, sizeof *id).text, text, strlen(text)) == 0);
 }
 
 static int refuse_two(const char *text, const struct node_id *one, const struct node_id *other)
 {
-    char ids[2][2 * NODE_ID_SIZE + 1];
-    hex_encode(one->b, sizeof one->b, ids[0]);
-    hex_encode(other->b, sizeof other->b, ids[1]);
-    return print_failure("two nodes are called %s; name one by its id: %.8s or %.8s", text, ids[0], ids[1]);
+    return print_failure("two nodes are called %s; name one by its id: %s or %s", text,
+                         print_hex(one, 4).text, print_hex(other, 4).text);
 }
 
 // Members first, then those that left, then those that were expelled.
@@ -103,11 +100,9 @@ int nodes_find(struct session *session, const struct directory *directory, const
 int nodes_check_unique(const struct directory *directory, const char *text, const struct directory_node *node)
 {
     for (const struct directory_node *other = NULL; (other = directory_next(directory, other));) {
-        char id[2 * NODE_ID_SIZE + 1];
         if (other == node || !is_called(&other->id, other->name, text))
             continue;
-        hex_encode(other->id.b, sizeof other->id.b, id);
-        print_notice("%.8s is no member any more", id);
+        print_notice("%s is no member any more", print_hex(&other->id, 4).text);
         return refuse_two(text, &node->id, &other->id);
     }
     return COMMAND_DONE;

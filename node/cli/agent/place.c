@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/cli/output/print.h"
 #include "proto/name.h"
 
 static const char *home(void)
@@ -25,30 +26,19 @@ static const char *find_chosen(const struct command_line *line, const char *opti
     return chosen && *chosen ? chosen : NULL;
 }
 
-static char *join(const char *start, const char *rest)
-{
-    char *path = NULL;
-    if (asprintf(&path, "%s%s", start, rest) < 0)
-        abort();
-    return path;
-}
-
 char *place_dir(const struct command_line *line)
 {
     const char *chosen = find_chosen(line, "dir", "KATYDID_DIR");
     if (chosen)
-        return join(chosen, "");
-    return geteuid() == 0 ? join("/var/lib/katydid", "") : join(home(), "/.local/share/katydid");
+        return base_copy_text(chosen);
+    return geteuid() == 0 ? base_copy_text("/var/lib/katydid") : print_new("%s/.local/share/katydid", home());
 }
 
 char *place_keys(const struct command_line *line, const struct fleet_id *fleet)
 {
     const char *chosen = find_chosen(line, "keys", "KATYDID_KEYS");
-    char rest[sizeof "/.config/katydid/" + 16] = "/.config/katydid/";
-    if (chosen)
-        return join(chosen, "");
-    hex_encode(fleet->hash.b, 8, rest + strlen(rest));
-    return join(home(), rest);
+    return chosen ? base_copy_text(chosen)
+                  : print_new("%s/.config/katydid/%s", home(), print_hex(fleet, 8).text);
 }
 
 const char *place_login(void)

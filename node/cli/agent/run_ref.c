@@ -50,11 +50,8 @@ int run_ref_find(struct client *client, const struct run_ref *ref, struct contro
     size_t count = 0;
     client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
-        char id[2 * RUN_ID_SIZE + 1];
-        if (!reply.is.run.has_run)
-            continue;
-        hex_encode(reply.is.run.run.b, RUN_ID_SIZE, id);
-        if (strncmp(id, ref->run, strlen(ref->run)) != 0 ||
+        if (!reply.is.run.has_run ||
+            strncmp(print_hex(&reply.is.run.run, RUN_ID_SIZE).text, ref->run, strlen(ref->run)) != 0 ||
             (count && run_id_equal(&reply.is.run.run, &ret_row->run)))
             continue;
         count++;

@@ -58,13 +58,6 @@ static int check_operator(struct signer *signer)
     return COMMAND_DONE;
 }
 
-static int refuse_clock(int64_t distance_ms, const char *before, const char *after)
-{
-    char distance[PRINT_ROOM];
-    print_duration(distance_ms, distance);
-    return print_failure("%s is %s %s; nothing was signed: set the clock first", before, distance, after);
-}
-
 // The agent's hybrid time is the newest stamp it has seen, or its clock. One that lies far ahead is of
 // somebody whose clock was wrong, and is not followed (crdt/stamp.h).
 static int take_time(struct client *client, struct signer *signer)
@@ -74,11 +67,11 @@ static int take_time(struct client *client, struct signer *signer)
     int status = client_ask_self(client, &reply);
     if (status != COMMAND_DONE)
         return status;
-    int64_t agent_ms = reply.is.status.wall_ms;
-    if (agent_ms - own_ms > LIMIT_STAMP_AHEAD_MS)
-        return refuse_clock(agent_ms - own_ms, "the clock of the agent", "ahead of this command's");
-    if (own_ms - agent_ms > LIMIT_STAMP_AHEAD_MS)
-        return refuse_clock(own_ms - agent_ms, "the clock of the agent", "behind this command's");
+    int64_t ahead_ms = reply.is.status.wall_ms - own_ms;
+    if (llabs(ahead_ms) > LIMIT_STAMP_AHEAD_MS)
+        return print_failure(
+            "the clock of the agent is %s %s this command's; nothing was signed: set the clock first",
+            print_duration(llabs(ahead_ms)).text, ahead_ms > 0 ? "ahead of" : "behind");
     stamp_seen(&signer->stamps, reply.is.status.stamp);
     return COMMAND_DONE;
 }

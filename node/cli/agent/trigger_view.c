@@ -15,14 +15,12 @@
 void trigger_view_text(const struct definition_trigger *trigger, const struct zone_file *zone, int64_t now_ms,
                        struct buffer *out)
 {
-    char text[MAX_OF((int)LOCAL_TIME_ROOM, (int)TRIGGER_TEXT_SIZE)];
+    char text[TRIGGER_TEXT_SIZE];
     if (trigger->kind == DEFINITION_CRON) {
         buffer_add_text(out, trigger->expression);
     } else if (trigger->kind == DEFINITION_AT) {
-        local_time_short(zone->zone, trigger->instants_ms[0], now_ms, text);
-        buffer_add_text(out, "at ");
-        buffer_add_text(out, text);
-        buffer_add_text(out, trigger->instant_count > 1 ? " ..." : "");
+        print_append(out, "at %s%s", local_time_short(zone->zone, trigger->instants_ms[0], now_ms).text,
+                     trigger->instant_count > 1 ? " ..." : "");
     } else {
         trigger_text_print(trigger, text);
         buffer_add_text(out, text);

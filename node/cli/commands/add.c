@@ -79,22 +79,15 @@ static int check_future(const struct preview *preview, const struct definition *
 
 static void print_next(const struct preview *preview)
 {
-    char local[LOCAL_TIME_ROOM], distance[PRINT_ROOM], mark[PREVIEW_MARK_ROOM];
-    const struct zone *zone = preview->zone.zone;
     bool is_carried_out = false;
     int64_t now_ms = clock_wall_ms(), due_ms = now_ms;
     int count = 0;
     for (; count < NEXT_COUNT && preview_next(preview, due_ms, &due_ms); count++) {
-        local_time_long(zone, due_ms, local);
-        print_relative(due_ms, now_ms, distance);
-        preview_mark(preview, zone, due_ms, now_ms, mark);
-        is_carried_out |= !mark[0];
-        print_line("%s  %s  %s%s%s", count ? "    " : "next", local, distance, mark[0] ? "  " : "", mark);
+        preview_print(preview, count ? "    " : "next", due_ms, now_ms);
+        is_carried_out |= !preview_blackout_end_ms(preview, due_ms);
     }
-    if (count && !is_carried_out) {
-        preview_outside(preview, zone, due_ms, mark);
-        print_line("      %s", mark);
-    }
+    if (count && !is_carried_out)
+        print_line("      %s", preview_outside(preview, preview->zone.zone, due_ms).text);
 }
 
 static json_t *next_document(const struct preview *preview)

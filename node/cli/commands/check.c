@@ -96,16 +96,6 @@ static json_t *list_changes(const struct definition *definition, const struct zo
 
 // ---- one job ----
 
-static void print_time(const struct preview *preview, int64_t due_ms, int64_t now_ms, bool is_first)
-{
-    char local[LOCAL_TIME_ROOM], distance[PRINT_ROOM], mark[PREVIEW_MARK_ROOM];
-    local_time_long(preview->zone.zone, due_ms, local);
-    print_relative(due_ms, now_ms, distance);
-    preview_mark(preview, preview->zone.zone, due_ms, now_ms, mark);
-    print_line("  %s  %s  %s%s%s", is_first ? "next  " : "      ", local, distance, mark[0] ? "  " : "",
-               mark);
-}
-
 // `ret_blackouts`: those of them that are not carried out.
 static json_t *list_times(const struct preview *preview, const struct definition *definition, bool is_json,
                           json_t *ret_blackouts)
@@ -114,20 +104,17 @@ static json_t *list_times(const struct preview *preview, const struct definition
     int64_t now_ms = clock_wall_ms(), due_ms = now_ms;
     char room[PREVIEW_WHY_ROOM];
     const char *never = preview_why_never(preview, definition, now_ms, room);
-    char outside[PREVIEW_MARK_ROOM];
     for (int i = 0; i < CHECK_NEXT_COUNT && preview_next(preview, due_ms, &due_ms); i++) {
         if (!is_json)
-            print_time(preview, due_ms, now_ms, i == 0);
+            preview_print(preview, i ? "        " : "  next  ", due_ms, now_ms);
         json_array_append_new(list, document_time(due_ms));
         if (preview_blackout_end_ms(preview, due_ms))
             json_array_append_new(ret_blackouts, document_time(due_ms));
     }
-    if (!is_json && never) {
+    if (!is_json && never)
         print_line("  %s  never: %s", json_array_size(list) ? "but   " : "next  ", never);
-    } else if (!is_json && json_array_size(list) && json_array_size(list) == json_array_size(ret_blackouts)) {
-        preview_outside(preview, preview->zone.zone, due_ms, outside);
-        print_line("          %s", outside);
-    }
+    else if (!is_json && json_array_size(list) && json_array_size(list) == json_array_size(ret_blackouts))
+        print_line("          %s", preview_outside(preview, preview->zone.zone, due_ms).text);
     return list;
 }
 

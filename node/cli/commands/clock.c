@@ -1,5 +1,6 @@
 // `clock`: how right this node's clock is; `clock trust`: a person vouches for it.
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/agent/client.h"
@@ -22,44 +23,38 @@ static json_t *clock_document(const struct control_status *status)
 // The agent rounds up to steps of which the last has no end.
 static void print_error(uint32_t error_ms)
 {
-    char error[PRINT_ROOM];
-    print_duration(error_ms, error);
     if (!error_ms)
         print_line(
             "error     not known: nothing keeps this clock right, and there is none to compare it with");
     else if (error_ms == UINT32_MAX)
         print_line("error     more than a minute");
     else
-        print_line("error     at most %s", error);
+        print_line("error     at most %s", print_duration(error_ms).text);
 }
 
 // The middle of all clocks counts this one too.
 static void print_others(uint32_t count, int64_t offset_ms)
 {
-    char offset[PRINT_ROOM];
     const char *plural = count == 1 ? "" : "s";
-    print_duration(offset_ms < 0 ? -offset_ms : offset_ms, offset);
     if (!count)
         print_line("others    none could be compared");
     else if (!offset_ms)
         print_line("others    %u other node%s; this clock is the one in the middle", count, plural);
     else
         print_line("others    %u other node%s; this clock is %s %s the one in the middle", count, plural,
-                   offset, offset_ms < 0 ? "behind" : "ahead of");
+                   print_duration(llabs(offset_ms)).text, offset_ms < 0 ? "behind" : "ahead of");
 }
 
 static void print_clock(const struct command_line *line, const struct control_status *status)
 {
     struct zone_file zone;
-    char time[LOCAL_TIME_ROOM];
     if (command_line_has(line, "json")) {
         document_print(clock_document(status));
         return;
     }
     zone_file_open_local(&zone);
-    local_time_long(zone.zone, status->wall_ms, time);
     print_line("node      %s", status->node_name);
-    print_line("clock     %s", time);
+    print_line("clock     %s", local_time_long(zone.zone, status->wall_ms).text);
     print_line("trusted   %s%s%s", status->clock_trusted ? "yes" : "no", status->clock_reason[0] ? ": " : "",
                status->clock_reason);
     print_error(status->clock_error_ms);

@@ -183,18 +183,17 @@ static int save_node(const struct agent_dir *dir, struct making *making)
 
 static void print_made(const struct command_line *line, const struct making *making, const char *directory)
 {
-    char fleet[2 * HASH_SIZE + 1];
-    hex_encode(making->fleet.hash.b, HASH_SIZE, fleet);
+    struct print_text fleet = print_hex(&making->fleet, HASH_SIZE);
     if (command_line_has(line, "json")) {
         struct public_key key = agent_keys_node_key(&making->node);
         struct node_id id = node_id_of(&key);
-        document_print(json_pack("{s:s, s:s, s:s, s:o, s:o, s:o}", "fleet", fleet, "fleet_name",
+        document_print(json_pack("{s:s, s:s, s:s, s:o, s:o, s:o}", "fleet", fleet.text, "fleet_name",
                                  making->fleet_name, "node", making->node_name, "id",
                                  document_hex(&id, sizeof id), "dir", document_text(directory), "keys",
                                  document_text(making->keys)));
         return;
     }
-    print_line("made fleet %s (%.16s) with this machine as node %s", making->fleet_name, fleet,
+    print_line("made fleet %s (%.16s) with this machine as node %s", making->fleet_name, fleet.text,
                making->node_name);
     print_line("your keys  %s/%s, %s and %s", making->keys, KEYSTORE_OPERATOR_FILE, KEYSTORE_ROOT_FILE,
                KEYSTORE_SPARE_FILE);

@@ -159,12 +159,11 @@ static void print_token(const struct command_line *line, const struct inviting *
                                  document_time(inviting->invite.expires_ms), "uses",
                                  (json_int_t)inviting->invite.uses));
     } else {
-        char when[PRINT_ROOM];
-        print_relative(inviting->invite.expires_ms, clock_wall_ms(), when);
         print_line("%.*s", (int)text.size, (const char *)text.data);
         print_notice("give it to `katydid join -` on the new machine, on stdin; it lets %u machine%s in and "
                      "expires %s",
-                     inviting->invite.uses, inviting->invite.uses == 1 ? "" : "s", when);
+                     inviting->invite.uses, inviting->invite.uses == 1 ? "" : "s",
+                     print_relative(inviting->invite.expires_ms, clock_wall_ms()).text);
         if (inviting->expels.size)
             print_notice("once it is used, the present %s is expelled", command_line_find(line, "replace"));
     }
@@ -212,13 +211,8 @@ struct opening {
 
 static void add_labels(const struct labels *labels, struct buffer *out)
 {
-    for (size_t i = 0; i < labels->count; i++) {
-        if (i)
-            buffer_add(out, " ", 1);
-        buffer_add_text(out, labels->items[i].key);
-        buffer_add(out, "=", 1);
-        buffer_add_text(out, labels->items[i].value);
-    }
+    for (size_t i = 0; i < labels->count; i++)
+        print_append(out, "%s%s=%s", i ? " " : "", labels->items[i].key, labels->items[i].value);
     if (!labels->count)
         buffer_add(out, "-", 1);
     buffer_add_u8(out, 0);
@@ -226,16 +220,15 @@ static void add_labels(const struct labels *labels, struct buffer *out)
 
 static void show_invite(struct opening *opening, const char *by, const struct invite *invite)
 {
-    char expires[LOCAL_TIME_ROOM];
     struct buffer labels = {0};
-    local_time_short(opening->zone.zone, invite->expires_ms, clock_wall_ms(), expires);
+    struct print_text expires = local_time_short(opening->zone.zone, invite->expires_ms, clock_wall_ms());
     if (permission_term_is_postdated(invite->made_ms, invite->expires_ms, clock_wall_ms()))
-        snprintf(expires, sizeof expires, "void: dated ahead");
+        expires = print_format("void: dated ahead");
     add_labels(&invite->labels, &labels);
     grid_add(&opening->grid, by);
     grid_add_format(&opening->grid, "%u", invite->uses);
     grid_add(&opening->grid, (const char *)labels.data);
-    grid_add(&opening->grid, expires);
+    grid_add(&opening->grid, expires.text);
     json_array_append_new(opening->documents, json_pack("{s:o, s:I, s:o, s:o}", "by", document_text(by),
                                                         "uses", (json_int_t)invite->uses, "labels",
                                                         document_text((const char *)labels.data), "expires",

@@ -21,51 +21,44 @@ struct list {
     size_t count;
 };
 
-static void describe_next(const struct job_view *view, const struct zone_file *zone, int64_t now_ms,
-                          char out[128])
+static struct print_text describe_next(const struct control_job *row, const struct zone *zone, int64_t now_ms)
 {
-    char local[LOCAL_TIME_ROOM], distance[PRINT_ROOM];
-    if (view->row->paused) {
-        snprintf(out, 128, "paused");
-    } else if (view->row->next_ms == 0) {
-        snprintf(out, 128, "-");
-    } else {
-        local_time_short(zone->zone, view->row->next_ms, now_ms, local);
-        print_relative(view->row->next_ms, now_ms, distance);
-        snprintf(out, 128, "%s (%s)", local, distance);
-    }
+    if (row->paused || row->next_ms == 0)
+        return print_format(row->paused ? "paused" : "-");
+    return print_format("%s (%s)", local_time_short(zone, row->next_ms, now_ms).text,
+                        print_relative(row->next_ms, now_ms).text);
 }
 
-static void add_last(struct grid *grid, const struct job_view *view, const struct zone_file *zone,
+static struct print_text describe_last(const struct control_job *row, const struct zone *zone, int64_t now_ms)
+{
+    return print_format("%s %s", ledger_status_text(row->last_status),
+                        local_time_short(zone, row->last_due_ms, now_ms).text);
+}
+
+static void add_last(struct grid *grid, const struct control_job *row, const struct zone *zone,
                      int64_t now_ms)
 {
-    char local[LOCAL_TIME_ROOM], text[128];
-    local_time_short(zone->zone, view->row->last_due_ms, now_ms, local);
-    if (view->row->running)
-        snprintf(text, sizeof text, "running");
+    if (row->running)
+        grid_add_colour(grid, "running", TERMINAL_BLUE);
+    else if (row->last_due_ms)
+        grid_add_colour(grid, describe_last(row, zone, now_ms).text, terminal_colour_of(row->last_status));
     else
-        snprintf(text, sizeof text, "%s %s", ledger_status_text(view->row->last_status), local);
-    if (view->row->last_due_ms == 0 && !view->row->running)
         grid_add(grid, "-");
-    else
-        grid_add_colour(grid, text,
-                        view->row->running ? TERMINAL_BLUE : terminal_colour_of(view->row->last_status));
 }
 
 static void add_row(struct list *list, const struct job_view *view)
 {
     struct buffer when = {0}, where = {0};
-    char next[128];
     int64_t now_ms = clock_wall_ms();
     job_view_when(&view->signed_.definition, &list->zone, now_ms, &when);
     job_view_where(&view->signed_.definition, &where);
-    describe_next(view, &list->zone, now_ms, next);
     grid_add(&list->grid, job_view_short(view->job));
     grid_add(&list->grid, (const char *)when.data);
     grid_add(&list->grid, (const char *)where.data);
     grid_add(&list->grid, view->row->owner[0] ? view->row->owner : "-");
-    grid_add_colour(&list->grid, next, view->row->paused ? TERMINAL_YELLOW : TERMINAL_PLAIN);
-    add_last(&list->grid, view, &list->zone, now_ms);
+    grid_add_colour(&list->grid, describe_next(view->row, list->zone.zone, now_ms).text,
+                    view->row->paused ? TERMINAL_YELLOW : TERMINAL_PLAIN);
+    add_last(&list->grid, view->row, list->zone.zone, now_ms);
     grid_add_colour(&list->grid, view->row->problem, TERMINAL_RED);
     buffer_deinit(&when);
     buffer_deinit(&where);
@@ -113,6 +106,11 @@ struct shown {
     int64_t now_ms;
 };
 
+static struct print_text time_of(const struct shown *shown, int64_t at_ms)
+{
+    return local_time_short(shown->zone.zone, at_ms, shown->now_ms);
+}
+
 static void print_definition(const struct definition *definition, const char *name)
 {
     struct buffer yaml = {0}, harmless = {0};
@@ -126,9 +124,8 @@ static void print_definition(const struct definition *definition, const char *na
 static void print_signature(const struct shown *shown)
 {
     const struct trust_definition *definition = &shown->view->signed_;
-    char local[LOCAL_TIME_ROOM];
-    local_time_short(shown->zone.zone, stamp_wall_ms(definition->definition.stamp), shown->now_ms, local);
-    print_line("signed    by %s, %s (life %llu, version %llu)%s%s", definition->signer, local,
+    print_line("signed    by %s, %s (life %llu, version %llu)%s%s", definition->signer,
+               time_of(shown, stamp_wall_ms(definition->definition.stamp)).text,
                (unsigned long long)definition->definition.life,
                (unsigned long long)definition->definition.version,
                definition->permission ? "; does not run: " : "",
@@ -140,15 +137,14 @@ static int print_pauses(const struct shown *shown)
     const struct control_job *row = shown->view->row;
     for (size_t i = 0; i < row->pause_count; i++) {
         struct trust_pause pause;
-        char since[LOCAL_TIME_ROOM], until[LOCAL_TIME_ROOM];
         int status = trust_open_pause(shown->trust, shown->view->job, row->pauses[i], &pause);
         if (status != COMMAND_DONE)
             return status;
-        local_time_short(shown->zone.zone, stamp_wall_ms(pause.pause.stamp), shown->now_ms, since);
-        local_time_short(shown->zone.zone, pause.pause.until_ms, shown->now_ms, until);
-        print_line("paused    by %s, %s%s%s%s%s", pause.signer, since, pause.pause.until_ms ? " until " : "",
-                   pause.pause.until_ms ? until : "", pause.pause.note ? ": " : "",
-                   pause.pause.note ? pause.pause.note : "");
+        const struct pause *said = &pause.pause;
+        print_line("paused    by %s, %s%s%s%s%s", pause.signer,
+                   time_of(shown, stamp_wall_ms(said->stamp)).text, said->until_ms ? " until " : "",
+                   said->until_ms ? time_of(shown, said->until_ms).text : "", said->note ? ": " : "",
+                   said->note ? said->note : "");
         trust_close_pause(&pause);
     }
     return COMMAND_DONE;
@@ -159,13 +155,12 @@ static int print_conflicts(const struct shown *shown)
     const struct control_job *row = shown->view->row;
     for (size_t i = 0; i < row->conflict_count; i++) {
         struct trust_definition other;
-        char when[LOCAL_TIME_ROOM];
         int status = trust_open_definition(shown->trust, shown->view->job, row->conflicts[i], &other);
         if (status != COMMAND_DONE)
             return status;
-        local_time_short(shown->zone.zone, stamp_wall_ms(other.definition.stamp), shown->now_ms, when);
         print_line("conflict  %s wrote another version %llu (%s), which is not the one that runs:",
-                   other.signer, (unsigned long long)other.definition.version, when);
+                   other.signer, (unsigned long long)other.definition.version,
+                   time_of(shown, stamp_wall_ms(other.definition.stamp)).text);
         print_definition(&other.definition, job_view_short(shown->view->job));
         trust_close_definition(&other);
     }
@@ -186,15 +181,12 @@ static void print_owners(const struct control_job *row)
 static int print_job(const struct shown *shown)
 {
     const struct control_job *row = shown->view->row;
-    char next[128], last[LOCAL_TIME_ROOM];
     print_definition(&shown->view->signed_.definition, job_view_short(shown->view->job));
     printf("\n");
-    describe_next(shown->view, &shown->zone, shown->now_ms, next);
-    local_time_short(shown->zone.zone, row->last_due_ms, shown->now_ms, last);
     print_owners(row);
-    print_line("next      %s", next);
+    print_line("next      %s", describe_next(row, shown->zone.zone, shown->now_ms).text);
     if (row->last_due_ms)
-        print_line("last      %s %s%s", ledger_status_text(row->last_status), last,
+        print_line("last      %s%s", describe_last(row, shown->zone.zone, shown->now_ms).text,
                    row->running ? "; running now" : "");
     print_signature(shown);
     if (row->problem[0])

@@ -325,16 +325,15 @@ static void print_joined(const struct command_line *line, const struct joining *
 {
     const struct newcomer *newcomer = &joining->newcomer;
     const struct directory_node *self = newcomer->self;
-    char fleet[2 * HASH_SIZE + 1];
-    hex_encode(joining->token.fleet.hash.b, HASH_SIZE, fleet);
+    struct print_text fleet = print_hex(&joining->token.fleet, HASH_SIZE);
     if (command_line_has(line, "json")) {
-        document_print(json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "fleet", fleet, "fleet_name",
+        document_print(json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "fleet", fleet.text, "fleet_name",
                                  document_text(newcomer->log.genesis.name), "node", document_text(self->name),
                                  "id", document_hex(&self->id, sizeof self->id), "labels",
                                  document_labels(&self->labels), "dir", document_text(joining->dir.path)));
         return;
     }
-    print_line("joined fleet %s (%.16s) as node %s", newcomer->log.genesis.name, fleet, self->name);
+    print_line("joined fleet %s (%.16s) as node %s", newcomer->log.genesis.name, fleet.text, self->name);
     for (size_t i = 0; i < self->labels.count; i++)
         print_line("%s %s=%s", i ? "      " : "labels", self->labels.items[i].key,
                    self->labels.items[i].value);
@@ -367,13 +366,13 @@ static int join(const struct command_line *line, struct joining *joining)
 // A copy has the host name of its original as a rule, and that goes on under it.
 static void name_copy(const struct command_line *line, char name[NAME_ROOM])
 {
-    char taken[NAME_ROOM], digits[5];
+    char taken[NAME_ROOM];
     uint8_t chance[2];
     if (!leave_is_copy(line, taken) || strcmp(taken, name) != 0)
         return;
     clock_entropy(chance, sizeof chance);
-    hex_encode(chance, sizeof chance, digits);
-    snprintf(name, NAME_ROOM, "%.*s-%s", (int)(NAME_ROOM - 1 - sizeof digits), taken, digits);
+    snprintf(name, NAME_ROOM, "%.*s-%.4s", (int)(NAME_ROOM - sizeof "-0000"), taken,
+             print_hex(chance, sizeof chance).text);
 }
 
 static void forget(struct joining *joining)

@@ -22,13 +22,9 @@ static void add_words(struct buffer *out, const char *title, const char *const *
     if (count == 1 && strcmp(words[0], "*") == 0)
         return;
     buffer_add_text(out, title);
-    for (size_t i = 0; i < count; i++) {
-        buffer_add(out, " ", 1);
-        buffer_add_text(out, words[i]);
-    }
-    if (count == 0)
-        buffer_add(out, " none", 5);
-    buffer_add(out, "; ", 2);
+    for (size_t i = 0; i < count; i++)
+        print_append(out, " %s", words[i]);
+    buffer_add_text(out, count ? "; " : " none; ");
 }
 
 static void describe_scope(const struct scope *scope, struct buffer *out)
@@ -36,16 +32,10 @@ static void describe_scope(const struct scope *scope, struct buffer *out)
     add_words(out, "namespaces", scope->namespaces, scope->namespace_count);
     add_words(out, "actions", scope->actions, scope->action_count);
     add_words(out, "users", scope->users, scope->user_count);
-    for (size_t i = 0; i < scope->labels.count; i++) {
-        const struct label *label = &scope->labels.items[i];
-        buffer_add(out, "nodes ", 6);
-        buffer_add_text(out, label->key);
-        buffer_add(out, "=", 1);
-        buffer_add_text(out, label->value);
-        buffer_add(out, "; ", 2);
-    }
+    for (size_t i = 0; i < scope->labels.count; i++)
+        print_append(out, "nodes %s=%s; ", scope->labels.items[i].key, scope->labels.items[i].value);
     if (out->size == 0)
-        buffer_add(out, "everything; ", 12);
+        buffer_add_text(out, "everything; ");
     out->size -= 2;
     buffer_add_u8(out, 0);
 }
@@ -82,17 +72,14 @@ static void add_operator(struct grid *grid, const struct zone_file *zone,
                          const struct authority_log_operator *operator_)
 {
     const struct authority_log_grant *grant = &operator_->grants[operator_->grant_count - 1];
-    char id[2 * NODE_ID_SIZE + 1], until[LOCAL_TIME_ROOM];
     struct buffer scope = {0};
-    hex_encode(operator_->id.b, NODE_ID_SIZE, id);
-    local_time_short(zone->zone, grant->not_after_ms, clock_wall_ms(), until);
     describe_scope(&grant->scope, &scope);
     grid_add(grid, operator_->name);
-    grid_add_format(grid, "%.8s", id);
+    grid_add(grid, print_hex(&operator_->id, 4).text);
     const char *state = state_of(operator_);
     bool is_valid = strcmp(state, "valid") == 0;
     grid_add_colour(grid, state, is_valid ? TERMINAL_GREEN : TERMINAL_RED);
-    grid_add(grid, until);
+    grid_add(grid, local_time_short(zone->zone, grant->not_after_ms, clock_wall_ms()).text);
     grid_add(grid, is_valid ? (const char *)scope.data : "nothing");
     buffer_deinit(&scope);
 }
@@ -126,10 +113,9 @@ const struct authority_log_operator *key_find_operator(const struct trust *trust
     const struct authority_log_operator *found = NULL;
     for (size_t i = 0; i < trust->log.operator_count; i++) {
         const struct authority_log_operator *operator_ = &trust->log.operators[i];
-        char id[2 * NODE_ID_SIZE + 1];
-        hex_encode(operator_->id.b, sizeof operator_->id.b, id);
+        struct print_text id = print_hex(&operator_->id, sizeof operator_->id);
         bool is_meant = strcmp(operator_->name, text) == 0 ||
-                        (strlen(text) >= KEY_ID_SIZE_MIN && strncmp(id, text, strlen(text)) == 0);
+                        (strlen(text) >= KEY_ID_SIZE_MIN && strncmp(id.text, text, strlen(text)) == 0);
         if (is_meant && (!found || found->is_revoked))
             found = operator_;
     }

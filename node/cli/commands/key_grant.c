@@ -35,7 +35,7 @@ struct key_request {
 
 #define WORD "katydid-request-1"
 
-static void check_of(const struct key_request *request, char ret_check[9])
+static struct print_text check_of(const struct key_request *request)
 {
     struct hasher hasher;
     hasher_start(&hasher, WORD);
@@ -43,23 +43,20 @@ static void check_of(const struct key_request *request, char ret_check[9])
     hasher_add(&hasher, request->fleet.hash.b, HASH_SIZE);
     hasher_add(&hasher, request->key.b, PUBLIC_KEY_SIZE);
     struct hash hash = hasher_finish(&hasher);
-    hex_encode(hash.b, 4, ret_check);
+    return print_hex(&hash, 4);
 }
 
 static void key_request_print(const struct key_request *request, char ret_text[KEY_REQUEST_ROOM])
 {
-    char fleet[2 * HASH_SIZE + 1], key[2 * PUBLIC_KEY_SIZE + 1], check[9];
-    hex_encode(request->fleet.hash.b, HASH_SIZE, fleet);
-    hex_encode(request->key.b, PUBLIC_KEY_SIZE, key);
-    check_of(request, check);
-    snprintf(ret_text, KEY_REQUEST_ROOM, "%s %s %s %s %s", WORD, request->name, fleet, key, check);
+    snprintf(ret_text, KEY_REQUEST_ROOM, "%s %s %.64s %.64s %.8s", WORD, request->name,
+             print_hex(&request->fleet, HASH_SIZE).text, print_hex(&request->key, PUBLIC_KEY_SIZE).text,
+             check_of(request).text);
 }
 
 // False: it is none, or not whole.
 static bool key_request_parse(const char *text, struct key_request *ret_request)
 {
-    char word[20], name[NAME_ROOM + 1], fleet[2 * HASH_SIZE + 1], key[2 * PUBLIC_KEY_SIZE + 1], check[9],
-        expected[9];
+    char word[20], name[NAME_ROOM + 1], fleet[2 * HASH_SIZE + 1], key[2 * PUBLIC_KEY_SIZE + 1], check[9];
     struct key_request request = {.name = ""};
     if (sscanf(text, "%19s %64s %64s %64s %8s", word, name, fleet, key, check) != 5 ||
         strcmp(word, WORD) != 0 || !name_is_valid(bytes_of_text(name)) ||
@@ -67,8 +64,7 @@ static bool key_request_parse(const char *text, struct key_request *ret_request)
         !hex_decode(key, request.key.b, PUBLIC_KEY_SIZE))
         return false;
     memcpy(request.name, name, strlen(name) + 1);
-    check_of(&request, expected);
-    if (strcmp(check, expected) != 0)
+    if (strcmp(check, check_of(&request).text) != 0)
         return false;
     *ret_request = request;
     return true;
@@ -107,19 +103,19 @@ static void print_made(const struct command_line *line, const struct keystore_ke
 {
     struct key_request request = {.fleet = key->fleet, .key = key->public_key};
     const struct node_id id = node_id_of(&key->public_key);
-    char text[KEY_REQUEST_ROOM], id_text[2 * NODE_ID_SIZE + 1];
+    const struct print_text hex = print_hex(&id, sizeof id);
+    char text[KEY_REQUEST_ROOM];
     memcpy(request.name, key->name, sizeof request.name);
     key_request_print(&request, text);
-    hex_encode(id.b, sizeof id.b, id_text);
     if (command_line_has(line, "json")) {
-        document_print(json_pack("{s:s, s:s, s:s, s:o}", "name", key->name, "id", id_text, "request", text,
+        document_print(json_pack("{s:s, s:s, s:s, s:o}", "name", key->name, "id", hex.text, "request", text,
                                  "file", document_text(path)));
         return;
     }
     print_line("%s", text);
     print_notice("your key %.8s is in %s and stays there; give the line above, which is no secret, to the "
                  "holder of the root key, who types `katydid key grant FILE` and sees %.8s too",
-                 id_text, path, id_text);
+                 hex.text, path, hex.text);
 }
 
 int key_request(const struct command_line *line)
@@ -313,27 +309,24 @@ static void print_granted(const struct command_line *line, const struct granting
 {
     const char *name = granting->entry.operator_.name;
     const struct node_id id = node_id_of(&granting->entry.operator_.key);
-    char text[2 * NODE_ID_SIZE + 1], until[PRINT_ROOM];
+    const struct print_text hex = print_hex(&id, sizeof id);
     int64_t end_ms = granting->entry.operator_.not_after_ms;
-    hex_encode(id.b, NODE_ID_SIZE, text);
     if (command_line_has(line, "json")) {
-        document_print(json_pack("{s:s, s:s, s:o, s:o}", "name", name, "id", text, "number",
+        document_print(json_pack("{s:s, s:s, s:o, s:o}", "name", name, "id", hex.text, "number",
                                  document_number(granting->entry.number), "expires", document_time(end_ms)));
         return;
     }
     if (granting->before)
-        print_line("operator %s (%.8s): changed; `katydid key list` shows it", name, text);
+        print_line("operator %s (%.8s): changed; `katydid key list` shows it", name, hex.text);
     else
         print_line("operator %s (%.8s) may sign now; nothing has to be sent back. Let them read you the id "
                    "that `key request` showed: it must be %.8s",
-                   name, text, text);
-    if (end_ms) {
-        print_relative(end_ms, clock_wall_ms(), until);
+                   name, hex.text, hex.text);
+    if (end_ms)
         print_line(
             "the term ends %s; jobs that only %s signed stop then, unless somebody takes them over with "
             "`katydid key revoke %s --adopt`",
-            until, name, name);
-    }
+            print_relative(end_ms, clock_wall_ms()).text, name, name);
 }
 
 static int grant(const struct command_line *line, struct granting *granting)

@@ -64,11 +64,10 @@ static int revocation_gather(struct client *client, const struct public_key *key
 {
     struct control_reply reply;
     const struct node_id id = node_id_of(key);
-    char text[2 * NODE_ID_SIZE + 1];
+    const struct print_text hex = print_hex(&id, sizeof id);
     bool is_readable = true;
     *ret_revocation = (struct revocation){.key = *key};
-    hex_encode(id.b, sizeof id.b, text);
-    client_send(client, &(struct control_request){.kind = CONTROL_SIGNED, .run = text});
+    client_send(client, &(struct control_request){.kind = CONTROL_SIGNED, .run = hex.text});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply))
         is_readable = take(ret_revocation, reply.is.record) && is_readable;
     int status = client_end(client);
@@ -222,14 +221,8 @@ static int take_jobs(const struct command_line *line, struct revoking *revoking)
 static void print_names(const char *title, const json_t *names, const char *after)
 {
     struct buffer text = {0};
-    size_t i;
-    const json_t *name;
-    json_array_foreach(names, i, name)
-    {
-        if (i)
-            buffer_add(&text, ", ", 2);
-        buffer_add_text(&text, json_string_value(name));
-    }
+    for (size_t i = 0; i < json_array_size(names); i++)
+        print_append(&text, "%s%s", i ? ", " : "", json_string_value(json_array_get(names, i)));
     buffer_add_u8(&text, 0);
     if (json_array_size(names))
         print_line("%-9s %s%s", title, (const char *)text.data, after);
@@ -256,15 +249,14 @@ static json_t *machines_document(const struct revocation *revocation)
 static void print_revoked(const struct command_line *line, const struct revoking *revoking)
 {
     json_t *machines = machines_document(&revoking->revocation);
-    char id[2 * NODE_ID_SIZE + 1];
-    hex_encode(revoking->id.b, sizeof revoking->id.b, id);
+    const struct print_text id = print_hex(&revoking->id, sizeof revoking->id);
     if (command_line_has(line, "json")) {
-        document_print(json_pack("{s:s, s:s, s:O, s:b, s:o}", "name", revoking->name, "id", id, "jobs",
+        document_print(json_pack("{s:s, s:s, s:O, s:b, s:o}", "name", revoking->name, "id", id.text, "jobs",
                                  revoking->jobs, "adopted", revoking->adopts, "machines", machines));
         return;
     }
     print_line("the key of %s (%.8s) is revoked: nothing it signs counts any more, whatever date it bears",
-               revoking->name, id);
+               revoking->name, id.text);
     if (revoking->adopts)
         print_names("adopted", revoking->jobs, ": signed by you now, and they go on");
     else
@@ -272,7 +264,7 @@ static void print_revoked(const struct command_line *line, const struct revoking
     if (!revoking->adopts && json_array_size(revoking->jobs))
         print_line("          read one with `katydid show JOB`; `katydid key revoke %.8s --adopt` signs them "
                    "all as yours, and they go on",
-                   id);
+                   id.text);
     print_names("let in", machines, ": they stay; `katydid members` shows them");
     if (revoking->revocation.stop_count)
         print_line("kept      what it had paused, resumed or deleted until now");

@@ -236,13 +236,10 @@ static int leave(const struct command_line *line, bool is_erased)
 // NULL: it cannot be moved, being a mount point for example.
 static char *put_aside(const char *directory)
 {
-    static const char ENDING[] = ".former";
     size_t size = strlen(directory);
     while (size > 1 && directory[size - 1] == '/')
         size--;
-    char *former = base_alloc(size + sizeof ENDING, 1);
-    memcpy(former, directory, size);
-    memcpy(former + size, ENDING, sizeof ENDING);
+    char *former = print_new("%.*s.former", (int)size, directory);
     if (access(former, F_OK) == 0)
         (void)!erase(former); // of a command that was ended halfway
     if (rename(directory, former) == 0)

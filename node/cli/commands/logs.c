@@ -78,14 +78,6 @@ static void print_note(struct shown *shown, struct bytes data)
     print_notice("%.*s", (int)MIN_OF(data.size, (size_t)LIMIT_TEXT_SIZE_MAX), (const char *)data.data);
 }
 
-static void print_gap(struct shown *shown, uint64_t size_bytes)
-{
-    char size[PRINT_ROOM], text[PRINT_ROOM + 64];
-    print_size(size_bytes, size);
-    snprintf(text, sizeof text, "%s of output left out here: over the output limit", size);
-    print_note(shown, bytes_of_text(text));
-}
-
 static void print_chunk_document(const struct control_log *log)
 {
     static const char *const STREAMS[] = {"note", "stdout", "stderr"};
@@ -97,8 +89,11 @@ static void print_chunk_document(const struct control_log *log)
 
 static void print_output(struct shown *shown, const struct control_log *log)
 {
-    if (log->offset > shown->next_offset)
-        print_gap(shown, log->offset - shown->next_offset);
+    if (log->offset > shown->next_offset) {
+        struct print_text gap = print_format("%s of output left out here: over the output limit",
+                                             print_size(log->offset - shown->next_offset).text);
+        print_note(shown, bytes_of_text(gap.text));
+    }
     shown->next_offset = log->offset + log->data.size;
     if (shown->is_raw)
         write_out(shown, log->data);

@@ -48,10 +48,11 @@ static int read_range(const struct command_line *line, const struct zone *zone, 
     return status;
 }
 
-static void describe_offset(int32_t offset_s, char out[16])
+static struct print_text describe_offset(int32_t offset_s)
 {
     int32_t size = offset_s < 0 ? -offset_s : offset_s;
-    snprintf(out, 16, "%c%02d:%02d", offset_s < 0 ? '-' : '+', (int)(size / 3600), (int)(size / 60 % 60));
+    return print_format("UTC%c%02d:%02d", offset_s < 0 ? '-' : '+', (int)(size / 3600),
+                        (int)(size / 60 % 60));
 }
 
 // What a change of the clock has to do with this due time itself.
@@ -72,46 +73,40 @@ static void describe_dst(const struct preview *preview, int64_t before_ms, int64
     struct dst_note note = find_note(preview, due_ms);
     bool has_changed = period.start_s > before_ms / 1000 && period.start_s != ZONE_INSTANT_MIN &&
                        period.utc_offset_s != period.before_s;
-    char before[16], after[16];
-    describe_offset(period.before_s, before);
-    describe_offset(period.utc_offset_s, after);
     out[0] = '\0';
     if (note.kind != DST_NOTE_NONE)
         dst_note_print(&note, out);
     else if (has_changed)
-        snprintf(out, DST_NOTE_TEXT_SIZE, "clock changed from UTC%s to UTC%s", before, after);
+        snprintf(out, DST_NOTE_TEXT_SIZE, "clock changed from %.16s to %.16s",
+                 describe_offset(period.before_s).text, describe_offset(period.utc_offset_s).text);
 }
 
 // What is shown on another clock than the job's: then a note says whose clock changed.
 static void add_row(struct grid *grid, const struct preview *preview, const struct zone_file *shown,
                     int64_t before_ms, int64_t due_ms)
 {
-    char local[LOCAL_TIME_ROOM], utc[INSTANT_TEXT_SIZE], distance[PRINT_ROOM], dst[DST_NOTE_TEXT_SIZE];
-    char mark[PREVIEW_MARK_ROOM], note[sizeof mark + ZONE_FILE_NAME_ROOM + sizeof ": " + sizeof dst];
+    const struct print_text mark = preview_mark(preview, shown->zone, due_ms, clock_wall_ms());
+    char utc[INSTANT_TEXT_SIZE], dst[DST_NOTE_TEXT_SIZE];
+    char note[sizeof mark + ZONE_FILE_NAME_ROOM + sizeof ": " + sizeof dst];
     bool is_other = strcmp(shown->name, preview->zone.name) != 0;
-    local_time_long(shown->zone, due_ms, local);
     instant_print(due_ms, utc);
-    print_relative(due_ms, clock_wall_ms(), distance);
     describe_dst(preview, before_ms, due_ms, dst);
-    preview_mark(preview, shown->zone, due_ms, clock_wall_ms(), mark);
-    snprintf(note, sizeof note, "%s%s%s%s%s", mark, mark[0] && dst[0] ? " " : "",
+    snprintf(note, sizeof note, "%s%s%s%s%s", mark.text, mark.text[0] && dst[0] ? " " : "",
              is_other && dst[0] ? preview->zone.name : "", is_other && dst[0] ? ": " : "", dst);
-    grid_add(grid, local);
+    grid_add(grid, local_time_long(shown->zone, due_ms).text);
     grid_add(grid, utc);
-    grid_add(grid, distance);
+    grid_add(grid, print_relative(due_ms, clock_wall_ms()).text);
     grid_add_colour(grid, note, TERMINAL_YELLOW);
 }
 
 static void print_times(const struct preview *preview, const struct zone_file *shown,
                         const struct range *range, bool is_json, bool waits)
 {
-    char heading[ZONE_FILE_NAME_ROOM + 16];
-    snprintf(heading, sizeof heading, "LOCAL (%s)", shown->name);
-    const char *headings[] = {heading, "UTC", "WHEN", ""};
+    const struct print_text heading = print_format("LOCAL (%s)", shown->name);
+    const char *headings[] = {heading.text, "UTC", "WHEN", ""};
     struct grid grid;
     grid_init(&grid, headings, COUNT_OF(headings));
     json_t *times = json_array();
-    char outside[PREVIEW_MARK_ROOM];
     bool is_carried_out = false;
     int64_t before_ms = range->after_ms, due_ms;
     for (uint32_t i = 0; i < range->count && preview_next(preview, before_ms, &due_ms); i++) {
@@ -128,10 +123,8 @@ static void print_times(const struct preview *preview, const struct zone_file *s
         grid_print(&grid, stdout);
     if (!is_json && !waits && grid_row_count(&grid) && grid_row_count(&grid) < range->count)
         printf("never again after that\n");
-    if (!is_json && grid_row_count(&grid) && !is_carried_out) {
-        preview_outside(preview, shown->zone, before_ms, outside);
-        print_line("%s", outside);
-    }
+    if (!is_json && grid_row_count(&grid) && !is_carried_out)
+        print_line("%s", preview_outside(preview, shown->zone, before_ms).text);
     json_decref(times);
     grid_deinit(&grid);
 }

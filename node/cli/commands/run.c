@@ -250,14 +250,13 @@ static int run_past(const struct command_line *line, struct session *session, co
 
 static void print_end(const struct control_run *row)
 {
-    char id[2 * RUN_ID_SIZE + 1], took[PRINT_ROOM] = "";
-    hex_encode(row->run.b, RUN_ID_SIZE, id);
+    struct print_text took = {""};
     if (row->started_ms && row->ended_ms)
-        print_duration(row->ended_ms - row->started_ms, took);
-    print_line("%s%s%s%s%s%s%s", ledger_status_text(row->status), row->reason[0] ? ": " : "", row->reason,
-               row->node[0] ? ", on " : "", row->node, took[0] ? ", took " : "", took);
+        took = print_format(", took %s", print_duration(row->ended_ms - row->started_ms).text);
+    print_line("%s%s%s%s%s%s", ledger_status_text(row->status), row->reason[0] ? ": " : "", row->reason,
+               row->node[0] ? ", on " : "", row->node, took.text);
     if (row->has_run && row->output_bytes)
-        print_line("log: katydid logs %.8s", id);
+        print_line("log: katydid logs %s", print_hex(&row->run, 4).text);
 }
 
 static json_t *end_document(const struct control_run *row)
@@ -274,11 +273,10 @@ static json_t *end_document(const struct control_run *row)
 
 static int wait_for_end(struct client *client, const struct record_id *order, json_t *document)
 {
-    char id[2 * HASH_SIZE + 1];
+    const struct print_text id = print_hex(order, HASH_SIZE);
     struct control_reply reply;
-    hex_encode(order, HASH_SIZE, id);
     client->waits_for_ever = true;
-    int status = client_ask(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id},
+    int status = client_ask(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text},
                             CONTROL_REPLY_RUN, &reply);
     if (status != COMMAND_DONE)
         return status;
@@ -337,22 +335,20 @@ static int cancel(const struct command_line *line, struct session *session, cons
                   const struct run_id *run)
 {
     struct buffer record = {0};
-    char id[2 * RUN_ID_SIZE + 1] = "";
+    const struct print_text id = print_hex(run, run ? RUN_ID_SIZE : 0);
     struct order order = new_order(&session->signer, ORDER_CANCEL, view, WITHIN_MS_DEFAULT);
-    if (run) {
+    if (run)
         order.run = *run;
-        hex_encode(run->b, RUN_ID_SIZE, id);
-    }
     struct record_id record_id = sign_order(&session->signer, &order, &record);
     int status = session_put(session, &record);
     if (status != COMMAND_DONE)
         return status;
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:o, s:o}", "name", job_view_short(view->job), "run",
-                                 document_text_or_null(id), "order",
+                                 document_text_or_null(id.text), "order",
                                  document_hex(&record_id, sizeof record_id)));
     else
-        print_line("asked to cancel %s%s%.8s", job_view_short(view->job), run ? ", run " : "", id);
+        print_line("asked to cancel %s%s%.8s", job_view_short(view->job), run ? ", run " : "", id.text);
     return COMMAND_DONE;
 }
 

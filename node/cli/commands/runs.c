@@ -79,41 +79,33 @@ static size_t distinct_size(const struct list *list)
     return MIN_OF(size, (size_t)2 * RUN_ID_SIZE);
 }
 
-static void describe_due(const struct list *list, const struct control_run *run, char out[128])
+static struct print_text describe_time(const struct list *list, int64_t at_ms)
 {
-    char first[LOCAL_TIME_ROOM], last[LOCAL_TIME_ROOM];
-    void (*print)(const struct zone *, int64_t, int64_t, char[LOCAL_TIME_ROOM]) =
-        list->has_seconds ? local_time_exact : local_time_short;
-    print(list->zone.zone, run->due_ms, clock_wall_ms(), first);
-    print(list->zone.zone, run->last_due_ms, clock_wall_ms(), last);
-    if (run->count > 1)
-        snprintf(out, 128, "%s to %s (%llu)", first, last, (unsigned long long)run->count);
-    else
-        snprintf(out, 128, "%s%s", first, run->trigger == 0xffff ? " (by order)" : "");
+    return (list->has_seconds ? local_time_exact : local_time_short)(list->zone.zone, at_ms, clock_wall_ms());
 }
 
 static void add_row(const struct list *list, const struct control_run *row, struct grid *grid)
 {
-    char due[128], id[2 * RUN_ID_SIZE + 1] = "-", late[PRINT_ROOM] = "-", took[PRINT_ROOM] = "-",
-                                        shown[PRINT_ROOM + 1];
-    describe_due(list, row, due);
-    if (row->has_run) {
-        hex_encode(row->run.b, RUN_ID_SIZE, id);
-        id[list->id_size] = '\0';
-    }
-    if (row->started_ms && row->due_ms) // what jitter puts off is not late
-        print_duration(MAX_OF(row->started_ms - row->due_ms - (int64_t)row->jitter_ms, 0), late);
+    struct print_text due = describe_time(list, row->due_ms), late = {"-"}, took = {"-"};
+    int64_t late_ms =
+        row->started_ms - row->due_ms - (int64_t)row->jitter_ms; // what jitter puts off is not late
+    if (row->started_ms && row->due_ms)
+        late = print_format("+%s", print_duration(MAX_OF(late_ms, 0)).text);
     if (row->started_ms && row->ended_ms && row->count <= 1)
-        print_duration(row->ended_ms - row->started_ms, took);
-    snprintf(shown, sizeof shown, "%s%s", late[0] == '-' ? "" : "+", late);
+        took = print_duration(row->ended_ms - row->started_ms);
     if (!list->has_job)
         grid_add(grid, job_view_short(row->job));
-    grid_add(grid, due);
+    if (row->count > 1)
+        grid_add_format(grid, "%s to %s (%llu)", due.text, describe_time(list, row->last_due_ms).text,
+                        (unsigned long long)row->count);
+    else
+        grid_add_format(grid, "%s%s", due.text, row->trigger == 0xffff ? " (by order)" : "");
     grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
     grid_add(grid, row->node[0] ? row->node : "-");
-    grid_add(grid, shown);
-    grid_add(grid, took);
-    grid_add(grid, id);
+    grid_add(grid, late.text);
+    grid_add(grid, took.text);
+    grid_add_format(grid, "%.*s", (int)list->id_size,
+                    row->has_run ? print_hex(&row->run, RUN_ID_SIZE).text : "-");
     if (list->has_triggers)
         grid_add(grid, row->trigger_text[0] ? row->trigger_text : "-");
     grid_add(grid, row->reason);
@@ -136,8 +128,8 @@ static bool has_several_triggers(const struct list *list)
 
 static void print_grid(struct list *list)
 {
-    char due[ZONE_FILE_NAME_ROOM + 16];
-    const char *headings[] = {"JOB", due, "OUTCOME", "NODE", "LATE", "TOOK", "RUN", "REASON", NULL};
+    const struct print_text due = print_format("DUE (%s)", zone_file_city(&list->zone));
+    const char *headings[] = {"JOB", due.text, "OUTCOME", "NODE", "LATE", "TOOK", "RUN", "REASON", NULL};
     size_t count = COUNT_OF(headings) - 1;
     struct grid grid;
     list->has_triggers = has_several_triggers(list);
@@ -145,7 +137,6 @@ static void print_grid(struct list *list)
         headings[count - 1] = "TRIGGER";
         headings[count++] = "REASON";
     }
-    snprintf(due, sizeof due, "DUE (%s)", zone_file_city(&list->zone));
     grid_init(&grid, headings + list->has_job, count - list->has_job);
     list->id_size = distinct_size(list);
     for (size_t i = 0; i < list->count; i++)

@@ -54,13 +54,10 @@ static void print_status_screen(const struct control_status *status, uint64_t si
     static const char *const STORAGE[] = {[MEMBER_STORAGE_OK] = "ok",
                                           [MEMBER_STORAGE_FULL] = "disk full",
                                           [MEMBER_STORAGE_FAILED] = "disk failed"};
-    char fleet[2 * HASH_SIZE + 1], up[PRINT_ROOM], stored[PRINT_ROOM];
-    hex_encode(status->fleet.hash.b, HASH_SIZE, fleet);
-    print_duration((int64_t)status->up_ms / 1000 * 1000, up);
-    print_size(size_bytes, stored);
-    print_line("fleet     %s (%.16s), authority entry %llu", status->fleet_name, fleet,
-               (unsigned long long)status->authority_number);
-    print_line("node      %s, katydid %s, up %s, %s%s", status->node_name, status->version, up,
+    print_line("fleet     %s (%s), authority entry %llu", status->fleet_name,
+               print_hex(&status->fleet, 8).text, (unsigned long long)status->authority_number);
+    print_line("node      %s, katydid %s, up %s, %s%s", status->node_name, status->version,
+               print_duration((int64_t)status->up_ms / 1000 * 1000).text,
                status->takes_work ? "takes work" : "takes no work", status->drained ? " (drained)" : "");
     for (size_t i = 0; i < status->listen_count; i++)
         print_line("%s  %s", i ? "        " : "reached ", status->listen[i]);
@@ -72,7 +69,7 @@ static void print_status_screen(const struct control_status *status, uint64_t si
                status->clock_trusted ? "trusted" : "not trusted, so no calendar job is owned here: ",
                status->clock_reason);
     print_line("storage   %s%s%s", STORAGE[status->storage], size_bytes ? ", " : "",
-               size_bytes ? stored : "");
+               size_bytes ? print_size(size_bytes).text : "");
     print_line("confined  %s", confined_text(status->confined));
     enum terminal_colour colour = terminal_has_colour(stdout) ? TERMINAL_RED : TERMINAL_PLAIN;
     for (size_t i = 0; i < status->problem_count; i++) {
@@ -156,22 +153,17 @@ static const char *state_text(enum control_state state)
     return WORDS[state];
 }
 
-static void describe_trouble(const struct control_member *member, char out[PRINT_ROOM + 16])
+static struct print_text describe_trouble(const struct control_member *member)
 {
-    char silent[PRINT_ROOM];
-    print_duration((int64_t)(member->silent_ms / 1000 * 1000), silent);
     if (member->state == CONTROL_SUSPECT || member->state == CONTROL_DEAD)
-        snprintf(out, PRINT_ROOM + 16, "silent for %s", silent);
-    else if (member->state == CONTROL_UNHEARD)
-        snprintf(out, PRINT_ROOM + 16, "does its agent run?");
-    else if (member->isolated)
-        snprintf(out, PRINT_ROOM + 16, "isolated");
-    else if (member->state == CONTROL_ALIVE && !member->takes_work)
-        snprintf(out, PRINT_ROOM + 16, "takes no work");
-    else if (member->state == CONTROL_ALIVE && !member->clock_trusted)
-        snprintf(out, PRINT_ROOM + 16, "clock not trusted");
-    else
-        out[0] = '\0';
+        return print_format("silent for %s", print_duration((int64_t)(member->silent_ms / 1000 * 1000)).text);
+    if (member->state == CONTROL_UNHEARD)
+        return print_format("does its agent run?");
+    if (member->isolated)
+        return print_format("isolated");
+    if (member->state == CONTROL_ALIVE && !(member->takes_work && member->clock_trusted))
+        return print_format(member->takes_work ? "clock not trusted" : "takes no work");
+    return (struct print_text){""};
 }
 
 static void add_member(struct grid *grid, const struct control_member *member)
@@ -181,23 +173,20 @@ static void add_member(struct grid *grid, const struct control_member *member)
                                                    [CONTROL_DEAD] = TERMINAL_RED,
                                                    [CONTROL_LEFT] = TERMINAL_DIM,
                                                    [CONTROL_UNHEARD] = TERMINAL_YELLOW};
-    char labels[512] = "", offset[PRINT_ROOM] = "-", trouble[PRINT_ROOM + 16];
+    char labels[512] = "";
     for (size_t i = 0; i < member->labels.count; i++) {
         size_t used = strlen(labels);
         snprintf(labels + used, sizeof labels - used, "%s%s=%s", i ? "," : "", member->labels.items[i].key,
                  member->labels.items[i].value);
     }
-    if (member->clock_known)
-        print_duration(member->clock_offset_ms, offset);
     grid_add_format(grid, "%s%s", member->name, member->self ? " *" : "");
     grid_add_colour(grid, state_text(member->state), COLOURS[member->state]);
     grid_add(grid, member->address[0] ? member->address : "-");
     grid_add(grid, labels[0] ? labels : "-");
-    grid_add(grid, offset);
+    grid_add(grid, member->clock_known ? print_duration(member->clock_offset_ms).text : "-");
     grid_add(grid, confined_text(member->confined));
     grid_add(grid, member->version[0] ? member->version : "-");
-    describe_trouble(member, trouble);
-    grid_add(grid, trouble);
+    grid_add(grid, describe_trouble(member).text);
 }
 
 static json_t *member_document(const struct control_member *member)

@@ -111,16 +111,15 @@ static void why_upstream_find(struct client *client, const struct definition *de
 static void why_upstream_text(const struct why_upstream *upstream, const struct zone_file *zone, char *out,
                               size_t size)
 {
-    char when[LOCAL_TIME_ROOM];
     const char *reason = upstream->reason;
     int64_t at_ms = upstream->ended_ms ? upstream->ended_ms : upstream->due_ms;
-    local_time_exact(zone->zone, at_ms, clock_wall_ms(), when);
     snprintf(out, size, "upstream %s %s %s%s%s%s%s%s", job_view_short(upstream->job),
              upstream->ended_ms                ? "ended"
              : upstream->status == LEDGER_OPEN ? "is"
                                                : "was",
-             ledger_status_text(upstream->status), upstream->ended_ms ? " at " : ", due ", when,
-             reason[0] ? " (" : "", reason, reason[0] ? ")" : "");
+             ledger_status_text(upstream->status), upstream->ended_ms ? " at " : ", due ",
+             local_time_exact(zone->zone, at_ms, clock_wall_ms()).text, reason[0] ? " (" : "", reason,
+             reason[0] ? ")" : "");
 }
 
 static const char *why_upstream_wanted(const struct why_upstream *upstream)
@@ -176,20 +175,17 @@ static void take_why(struct telling *telling, const struct control_why *why)
 
 static void take_story(struct telling *telling, const struct control_story *story)
 {
-    char clock[LOCAL_TIME_ROOM], date[LOCAL_TIME_ROOM], when[2 * LOCAL_TIME_ROOM];
+    const struct zone *zone = telling->zone.zone;
     if (telling->is_json) {
         json_array_append_new(telling->story,
                               json_pack("{s:o, s:o, s:o}", "at", document_time(story->at_ms), "node",
                                         document_text(story->node), "what", document_text(story->what)));
         return;
     }
-    local_time_of_day(telling->zone.zone, story->at_ms, clock);
-    local_time_long(telling->zone.zone, story->at_ms, date);
-    bool is_other_day =
-        telling->last_at_ms && !local_time_same_day(telling->zone.zone, story->at_ms, telling->last_at_ms);
-    snprintf(when, sizeof when, "%.*s%s", is_other_day ? 15 : 0, date, clock);
+    bool is_other_day = telling->last_at_ms && !local_time_same_day(zone, story->at_ms, telling->last_at_ms);
     telling->last_at_ms = story->at_ms;
-    grid_add(&telling->grid, when);
+    grid_add_format(&telling->grid, "%.*s%s", is_other_day ? 15 : 0, local_time_long(zone, story->at_ms).text,
+                    local_time_of_day(zone, story->at_ms).text);
     grid_add(&telling->grid, story->node);
     grid_add(&telling->grid, story->what);
 }
@@ -201,16 +197,12 @@ static bool has_calendar(const struct definition *definition)
 
 static void print_times_around(const struct telling *telling, const char *asked)
 {
-    char before[LOCAL_TIME_ROOM], after[LOCAL_TIME_ROOM];
     const struct control_why *why = &telling->why;
-    snprintf(before, sizeof before, "never");
-    snprintf(after, sizeof after, "never");
-    if (why->before_ms)
-        local_time_short(telling->zone.zone, why->before_ms, telling->now_ms, before);
-    if (why->after_ms)
-        local_time_short(telling->zone.zone, why->after_ms, telling->now_ms, after);
-    print_line("%s was not due %s (%s); before that: %s, after that: %s", job_view_short(why->job), asked,
-               telling->zone.name, before, after);
+    print_line(
+        "%s was not due %s (%s); before that: %s, after that: %s", job_view_short(why->job), asked,
+        telling->zone.name,
+        why->before_ms ? local_time_short(telling->zone.zone, why->before_ms, telling->now_ms).text : "never",
+        why->after_ms ? local_time_short(telling->zone.zone, why->after_ms, telling->now_ms).text : "never");
 }
 
 // The schedule has no due time at all on the node that was asked, and it says why.
@@ -224,9 +216,9 @@ static bool is_without_times(const struct telling *telling)
 static void print_not_due(const struct telling *telling)
 {
     const char *job = job_view_short(telling->why.job);
-    char asked[LOCAL_TIME_ROOM], upstream[256];
+    char upstream[256];
     struct buffer waits = {0};
-    local_time_short(telling->zone.zone, telling->why.due_ms, telling->now_ms, asked);
+    struct print_text asked = local_time_short(telling->zone.zone, telling->why.due_ms, telling->now_ms);
     if (telling->upstream.is_found) {
         why_upstream_text(&telling->upstream, &telling->zone, upstream, sizeof upstream);
         print_line("%s did not run: %s; %s runs after it ends %s", job, upstream, job,
@@ -234,11 +226,11 @@ static void print_not_due(const struct telling *telling)
     } else if (is_without_times(telling)) {
         print_line("nobody here can tell when %s is due", job);
     } else if (has_calendar(telling->definition)) {
-        print_times_around(telling, asked);
+        print_times_around(telling, asked.text);
     } else {
         job_view_when(telling->definition, &telling->zone, telling->now_ms, &waits);
-        print_line("%s was not due %s (%s); it has no times of its own: %s", job, asked, telling->zone.name,
-                   (const char *)waits.data);
+        print_line("%s was not due %s (%s); it has no times of its own: %s", job, asked.text,
+                   telling->zone.name, (const char *)waits.data);
     }
     buffer_deinit(&waits);
 }
@@ -257,14 +249,13 @@ static void print_since(const struct telling *telling)
 static void print_head(const struct telling *telling)
 {
     const struct control_why *why = &telling->why;
-    char due[LOCAL_TIME_ROOM];
     bool is_utc = telling->zone.zone == zone_utc();
-    local_time_long(telling->zone.zone, why->due_ms, due);
+    struct print_text due = local_time_long(telling->zone.zone, why->due_ms);
     enum terminal_colour colour =
         terminal_has_colour(stdout) ? terminal_colour_of(why->status) : TERMINAL_PLAIN;
     printf("%s%s%s", terminal_start(colour), ledger_status_text(why->status), terminal_reset(colour));
     print_line("%s%s%s%s  (%s, due %s%s%s%s%s)", why->reason[0] ? ": " : "", why->reason,
-               why->node[0] ? ", on " : "", why->node, job_view_short(why->job), due, is_utc ? "" : ", ",
+               why->node[0] ? ", on " : "", why->node, job_view_short(why->job), due.text, is_utc ? "" : ", ",
                is_utc ? "" : telling->zone.name, why->trigger_text[0] ? " by " : "", why->trigger_text);
 }
 
@@ -300,10 +291,9 @@ static void print_document(struct telling *telling, const struct control_reply *
 
 static int tell(struct client *client, const struct control_request *request, struct telling *telling)
 {
-    char heading[ZONE_FILE_NAME_ROOM + 16];
-    const char *const headings[] = {heading, "NODE", "WHAT"};
+    const struct print_text heading = print_format("TIME (%s)", zone_file_city(&telling->zone));
+    const char *const headings[] = {heading.text, "NODE", "WHAT"};
     struct control_reply reply;
-    snprintf(heading, sizeof heading, "TIME (%s)", zone_file_city(&telling->zone));
     grid_init(&telling->grid, headings, COUNT_OF(headings));
     client_send(client, request);
     while (client_next(client, CONTROL_REPLY_END, &reply)) {

@@ -8,6 +8,7 @@
 #include "node/cli/job/job_yaml.h"
 #include "node/cli/job/run_parts.h"
 #include "node/cli/job/zone_file.h"
+#include "node/cli/output/print.h"
 #include "node/core/calendar/shorthand.h"
 #include "node/core/calendar/trigger_error.h"
 #include "proto/name.h"
@@ -26,13 +27,6 @@ void crontab_import_deinit(struct crontab_import *import)
     buffer_deinit(&import->map);
     free(import->names);
     *import = (struct crontab_import){0};
-}
-
-PRINTF_LIKE(2, 3) static void add_format(struct buffer *out, const char *format, ...)
-{
-    char text[2048];
-    FORMAT_TEXT(text, format);
-    buffer_add_text(out, text);
 }
 
 // What YAML could not hold in a comment becomes a question mark.
@@ -65,9 +59,9 @@ static void map_line(struct crontab_import *import, const struct crontab_import_
                      const struct crontab_item *item, const char *became)
 {
     if (item->line)
-        add_format(&import->map, "%s:%zu: ", source->path, item->line);
+        print_append(&import->map, "%s:%zu: ", source->path, item->line);
     buffer_add_text(&import->map, shorten(import, item->text));
-    add_format(&import->map, "\n    -> %s\n", became);
+    print_append(&import->map, "\n    -> %s\n", became);
 }
 
 static void leave(struct crontab_import *import, const struct crontab_import_source *source,
@@ -79,7 +73,7 @@ static void leave(struct crontab_import *import, const struct crontab_import_sou
     else
         snprintf(became, sizeof became, "not carried over: %s", why);
     map_line(import, source, item, became);
-    add_format(&import->yaml, "  # line %zu, %s: ", item->line, became);
+    print_append(&import->yaml, "  # line %zu, %s: ", item->line, became);
     add_comment(&import->yaml, shorten(import, item->text));
     buffer_add_text(&import->yaml, "\n");
     import->left_count++;
@@ -92,17 +86,17 @@ static void tell_parts(struct crontab_import *import, const struct crontab_impor
     char programs[512] = "";
     if (source->checks_users) // else it is not this machine's folder that counts
         run_parts_list(folder, programs, sizeof programs);
-    add_format(&import->yaml,
-               "  # one job for every program of %s%s%s; `katydid import crontab %s` makes a job of each\n",
-               folder, programs[0] ? ", now " : "", programs, folder);
-    add_format(&import->map,
-               "       for every program of %s%s%s; `katydid import crontab %s` makes a job of each\n",
-               folder, programs[0] ? ", now " : "", programs, folder);
+    print_append(&import->yaml,
+                 "  # one job for every program of %s%s%s; `katydid import crontab %s` makes a job of each\n",
+                 folder, programs[0] ? ", now " : "", programs, folder);
+    print_append(&import->map,
+                 "       for every program of %s%s%s; `katydid import crontab %s` makes a job of each\n",
+                 folder, programs[0] ? ", now " : "", programs, folder);
 }
 
 void crontab_import_leave(struct crontab_import *import, const char *what, const char *why)
 {
-    add_format(&import->map, "%s\n    -> not carried over: %s\n", what, why);
+    print_append(&import->map, "%s\n    -> not carried over: %s\n", what, why);
     import->left_count++;
     import->line_count++;
 }
@@ -362,7 +356,7 @@ void crontab_import_text(struct crontab_import *import, const struct crontab_imp
     struct crontab crontab;
     import->arena.ceiling = SIZE_MAX; // the size of the file bounds it
     crontab_parse(text, !source->user, &import->arena, &crontab);
-    add_format(&import->yaml, "\n  # %s\n", source->path);
+    print_append(&import->yaml, "\n  # %s\n", source->path);
     for (size_t i = 0; i < crontab.count; i++) {
         const struct crontab_item *item = &crontab.items[i];
         import->line_count += item->kind != CRONTAB_BLANK && item->kind != CRONTAB_COMMENT;

@@ -120,8 +120,10 @@ int64_t preview_blackout_end_ms(const struct preview *preview, int64_t at_ms)
     return blackout_end_ms(preview, at_ms, JOINED_MAX, &looks);
 }
 
-bool preview_next_outside(const struct preview *preview, int64_t after_ms, int64_t *ret_due_ms,
-                          int64_t *ret_until_ms)
+// As preview_next, of those that lie in no blackout. False: none was found up to *ret_until_ms, where the
+// search was given up; INT64_MAX: there is none.
+static bool next_outside(const struct preview *preview, int64_t after_ms, int64_t *ret_due_ms,
+                         int64_t *ret_until_ms)
 {
     int64_t due_ms, end_ms;
     for (size_t looks = 0, more; looks < LOOKS_MAX; looks += more) {
@@ -152,7 +154,7 @@ const char *preview_why_never(const struct preview *preview, const struct defini
         return "no due time lies before `not_after`";
     if (!preview_next(preview, now_ms, &due_ms))
         return "every time it names has passed";
-    if (preview_next_outside(preview, now_ms, &due_ms, &until_ms))
+    if (next_outside(preview, now_ms, &due_ms, &until_ms))
         return NULL;
     snprintf(room, PREVIEW_WHY_ROOM, "every due time lies in a blackout");
     instant_print(until_ms, until);
@@ -162,27 +164,31 @@ const char *preview_why_never(const struct preview *preview, const struct defini
     return room;
 }
 
-void preview_mark(const struct preview *preview, const struct zone *shown, int64_t due_ms, int64_t now_ms,
-                  char ret_text[PREVIEW_MARK_ROOM])
+struct print_text preview_mark(const struct preview *preview, const struct zone *shown, int64_t due_ms,
+                               int64_t now_ms)
 {
-    char until[LOCAL_TIME_ROOM];
     int64_t end_ms = preview_blackout_end_ms(preview, due_ms), later_ms;
-    local_time_short(shown, end_ms, now_ms, until);
-    ret_text[0] = '\0';
-    if (end_ms)
-        snprintf(ret_text, PREVIEW_MARK_ROOM, "(blackout until %s%s)",
-                 due_is_blacked_out(preview->dues[0], end_ms, &later_ms) ? "at least " : "", until);
+    if (!end_ms)
+        return (struct print_text){""};
+    return print_format("(blackout until %s%s)",
+                        due_is_blacked_out(preview->dues[0], end_ms, &later_ms) ? "at least " : "",
+                        local_time_short(shown, end_ms, now_ms).text);
 }
 
-void preview_outside(const struct preview *preview, const struct zone *shown, int64_t last_ms,
-                     char ret_text[PREVIEW_MARK_ROOM])
+void preview_print(const struct preview *preview, const char *title, int64_t due_ms, int64_t now_ms)
 {
-    char when[LOCAL_TIME_ROOM] = "never";
+    struct print_text mark = preview_mark(preview, preview->zone.zone, due_ms, now_ms);
+    print_line("%s  %s  %s%s%s", title, local_time_long(preview->zone.zone, due_ms).text,
+               print_relative(due_ms, now_ms).text, mark.text[0] ? "  " : "", mark.text);
+}
+
+struct print_text preview_outside(const struct preview *preview, const struct zone *shown, int64_t last_ms)
+{
     int64_t due_ms, until_ms;
-    bool is_found = preview_next_outside(preview, last_ms, &due_ms, &until_ms);
-    bool is_cut = !is_found && until_ms != INT64_MAX;
-    if (is_found || is_cut)
-        local_time_long(shown, is_found ? due_ms : until_ms, when);
-    snprintf(ret_text, PREVIEW_MARK_ROOM, "first outside a blackout: %s%s", is_cut ? "none found until " : "",
-             when);
+    if (next_outside(preview, last_ms, &due_ms, &until_ms))
+        return print_format("first outside a blackout: %s", local_time_long(shown, due_ms).text);
+    if (until_ms == INT64_MAX)
+        return print_format("first outside a blackout: never");
+    return print_format("first outside a blackout: none found until %s",
+                        local_time_long(shown, until_ms).text);
 }

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/core/calendar/instant.h"
 
@@ -44,11 +45,7 @@ json_t *document_time(int64_t at_ms)
 
 json_t *document_hex(const void *id, size_t size)
 {
-    char *text = base_alloc(2 * size + 1, 1);
-    hex_encode(id, size, text);
-    json_t *value = json_string(text);
-    free(text);
-    return value;
+    return json_string(print_hex(id, size).text);
 }
 
 json_t *document_number(uint64_t number)

@@ -30,48 +30,43 @@ static struct wall wall_of(const struct zone *zone, int64_t at_ms)
     };
 }
 
-static void print_near(const struct zone *zone, int64_t at_ms, int64_t now_ms, bool is_exact,
-                       char out[LOCAL_TIME_ROOM])
+static struct print_text print_near(const struct zone *zone, int64_t at_ms, int64_t now_ms, bool is_exact)
 {
     struct wall wall = wall_of(zone, at_ms);
-    char date[24] = "", seconds[16] = "";
+    struct print_text date = {""}, seconds = {""};
     int64_t distance = wall.day - wall_of(zone, now_ms).day;
-    if (at_ms == 0) {
-        snprintf(out, LOCAL_TIME_ROOM, "-");
-        return;
-    }
+    if (at_ms == 0)
+        return print_format("-");
     if (distance < -6 || distance > 6)
-        snprintf(date, sizeof date, "%04d-%02d-%02d ", (int)wall.date.year, (int)wall.date.month,
-                 (int)wall.date.day);
+        date = print_format("%04d-%02d-%02d ", (int)wall.date.year, (int)wall.date.month, (int)wall.date.day);
     if (wall.second || is_exact)
-        snprintf(seconds, sizeof seconds, ":%02d", wall.second);
-    snprintf(out, LOCAL_TIME_ROOM, "%s %s%02d:%02d%s", wall.weekday, date, wall.hour, wall.minute, seconds);
+        seconds = print_format(":%02d", wall.second);
+    return print_format("%s %s%02d:%02d%s", wall.weekday, date.text, wall.hour, wall.minute, seconds.text);
 }
 
-void local_time_short(const struct zone *zone, int64_t at_ms, int64_t now_ms, char out[LOCAL_TIME_ROOM])
+struct print_text local_time_short(const struct zone *zone, int64_t at_ms, int64_t now_ms)
 {
-    print_near(zone, at_ms, now_ms, false, out);
+    return print_near(zone, at_ms, now_ms, false);
 }
 
-void local_time_exact(const struct zone *zone, int64_t at_ms, int64_t now_ms, char out[LOCAL_TIME_ROOM])
+struct print_text local_time_exact(const struct zone *zone, int64_t at_ms, int64_t now_ms)
 {
-    print_near(zone, at_ms, now_ms, true, out);
+    return print_near(zone, at_ms, now_ms, true);
 }
 
-void local_time_long(const struct zone *zone, int64_t at_ms, char out[LOCAL_TIME_ROOM])
+struct print_text local_time_long(const struct zone *zone, int64_t at_ms)
 {
     struct wall wall = wall_of(zone, at_ms);
     struct zone_offset offset = zone_offset_at(zone, calendar_floor_divide(at_ms, 1000));
-    snprintf(out, LOCAL_TIME_ROOM, "%s %04d-%02d-%02d %02d:%02d:%02d %s", wall.weekday, (int)wall.date.year,
-             (int)wall.date.month, (int)wall.date.day, wall.hour, wall.minute, wall.second,
-             offset.abbreviation);
+    return print_format("%s %04d-%02d-%02d %02d:%02d:%02d %s", wall.weekday, (int)wall.date.year,
+                        (int)wall.date.month, (int)wall.date.day, wall.hour, wall.minute, wall.second,
+                        offset.abbreviation);
 }
 
-void local_time_of_day(const struct zone *zone, int64_t at_ms, char out[LOCAL_TIME_ROOM])
+struct print_text local_time_of_day(const struct zone *zone, int64_t at_ms)
 {
     struct wall wall = wall_of(zone, at_ms);
-    snprintf(out, LOCAL_TIME_ROOM, "%02d:%02d:%02d.%d", wall.hour, wall.minute, wall.second,
-             wall.millisecond / 100);
+    return print_format("%02d:%02d:%02d.%d", wall.hour, wall.minute, wall.second, wall.millisecond / 100);
 }
 
 bool local_time_same_day(const struct zone *zone, int64_t a_ms, int64_t b_ms)

@@ -57,52 +57,67 @@ void print_line(const char *format, ...)
     WRITE_LINE(stdout, "", format);
 }
 
-static void print_units(const char *sign, uint64_t amount, uint64_t part_count, const char units[3],
-                        char ret_text[PRINT_ROOM])
+struct print_text print_format(const char *format, ...)
+{
+    struct print_text printed;
+    FORMAT_TEXT(printed.text, format);
+    return printed;
+}
+
+char *print_new(const char *format, ...)
+{
+    char *text;
+    va_list values;
+    va_start(values, format);
+    if (vasprintf(&text, format, values) < 0)
+        abort();
+    va_end(values);
+    return text;
+}
+
+void print_append(struct buffer *out, const char *format, ...)
+{
+    char text[2048];
+    FORMAT_TEXT(text, format);
+    buffer_add_text(out, text);
+}
+
+static struct print_text print_units(const char *sign, uint64_t amount, uint64_t part_count,
+                                     const char units[3])
 {
     unsigned long long whole = amount / part_count, part = amount % part_count;
     if (part == 0)
-        snprintf(ret_text, PRINT_ROOM, "%s%llu%c", sign, whole, units[0]);
-    else if (part_count == 24)
-        snprintf(ret_text, PRINT_ROOM, "%s%llu%c%llu%c", sign, whole, units[0], part, units[1]);
-    else
-        snprintf(ret_text, PRINT_ROOM, "%s%llu%c%02llu%c", sign, whole, units[0], part, units[1]);
+        return print_format("%s%llu%c", sign, whole, units[0]);
+    return print_format("%s%llu%c%0*llu%c", sign, whole, units[0], part_count == 24 ? 1 : 2, part, units[1]);
 }
 
-void print_duration(int64_t ms, char ret_text[PRINT_ROOM])
+struct print_text print_duration(int64_t ms)
 {
     const char *sign = ms < 0 ? "-" : "";
     uint64_t rest = ms < 0 ? (uint64_t)0 - (uint64_t)ms : (uint64_t)ms;
     uint64_t seconds = rest / 1000, minutes = seconds / 60, hours = minutes / 60;
     unsigned tenths = (unsigned)(rest % 1000 / 100);
     if (rest < 1000)
-        snprintf(ret_text, PRINT_ROOM, "%s%u ms", sign, (unsigned)rest);
-    else if (seconds < 60 && tenths)
-        snprintf(ret_text, PRINT_ROOM, "%s%u.%us", sign, (unsigned)seconds, tenths);
-    else if (minutes < 1)
-        snprintf(ret_text, PRINT_ROOM, "%s%us", sign, (unsigned)seconds);
-    else if (hours < 1)
-        print_units(sign, seconds, 60, "ms", ret_text);
-    else if (hours < 48)
-        print_units(sign, minutes, 60, "hm", ret_text);
-    else
-        print_units(sign, hours, 24, "dh", ret_text);
+        return print_format("%s%u ms", sign, (unsigned)rest);
+    if (seconds < 60 && tenths)
+        return print_format("%s%u.%us", sign, (unsigned)seconds, tenths);
+    if (minutes < 1)
+        return print_format("%s%us", sign, (unsigned)seconds);
+    if (hours < 1)
+        return print_units(sign, seconds, 60, "ms");
+    return hours < 48 ? print_units(sign, minutes, 60, "hm") : print_units(sign, hours, 24, "dh");
 }
 
-void print_relative(int64_t at_ms, int64_t now_ms, char ret_text[PRINT_ROOM])
+struct print_text print_relative(int64_t at_ms, int64_t now_ms)
 {
-    char span[PRINT_ROOM];
-    int64_t distance_ms = at_ms - now_ms;
-    print_duration(((distance_ms < 0 ? -distance_ms : distance_ms) + 500) / 1000 * 1000, span);
-    if (distance_ms > -1000 && distance_ms < 1000)
-        snprintf(ret_text, PRINT_ROOM, "now");
-    else if (distance_ms > 0)
-        snprintf(ret_text, PRINT_ROOM, "in %.40s", span);
-    else
-        snprintf(ret_text, PRINT_ROOM, "%.40s ago", span);
+    int64_t distance_ms = llabs(at_ms - now_ms);
+    struct print_text span = print_duration((distance_ms + 500) / 1000 * 1000);
+    if (distance_ms < 1000)
+        return print_format("now");
+    return print_format(at_ms > now_ms ? "in %s" : "%s ago", span.text);
 }
 
-void print_size(uint64_t size_bytes, char ret_text[PRINT_ROOM])
+struct print_text print_size(uint64_t size_bytes)
 {
     static const char *const UNITS[] = {"B", "KiB", "MiB", "GiB", "TiB"};
     size_t unit = 0;
@@ -111,5 +126,13 @@ void print_size(uint64_t size_bytes, char ret_text[PRINT_ROOM])
         amount /= 1024;
         unit++;
     }
-    snprintf(ret_text, PRINT_ROOM, "%.*f %s", unit ? 1 : 0, amount, UNITS[unit]);
+    return print_format("%.*f %s", unit ? 1 : 0, amount, UNITS[unit]);
+}
+
+struct print_text print_hex(const void *id, size_t size)
+{
+    struct print_text hex;
+    assert(2 * size < sizeof hex.text);
+    hex_encode(id, size, hex.text);
+    return hex;
 }

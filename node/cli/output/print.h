@@ -6,10 +6,14 @@
 #define NODE_CLI_OUTPUT_PRINT_H
 
 #include "node/cli/command.h"
-#include "proto/base.h"
+#include "proto/bytes.h"
 
-enum {
-    PRINT_ROOM = 48, // of a formatted duration or amount
+enum { PRINT_ROOM = 128 };
+
+// A few words, handed around by value: print_line("%s", print_size(n).text). The text of a result that is not
+// kept lives until the end of the statement.
+struct print_text {
+    char text[PRINT_ROOM];
 };
 
 // Each writes "katydid: ..." to stderr and returns the exit status it is named for.
@@ -22,11 +26,15 @@ void print_notice(const char *format, ...) PRINTF_LIKE(1, 2);
 // printf to stdout, made harmless.
 void print_line(const char *format, ...) PRINTF_LIKE(1, 2);
 
-// "2 ms", "8.1s", "3m40s", "2h05m", "3d4h".
-void print_duration(int64_t ms, char ret_text[PRINT_ROOM]);
-// "in 3m40s", "8.1s ago", "now".
-void print_relative(int64_t at_ms, int64_t now_ms, char ret_text[PRINT_ROOM]);
-// "512 B", "1.4 MiB".
-void print_size(uint64_t size_bytes, char ret_text[PRINT_ROOM]);
+// printf into memory; nothing is made harmless here.
+struct print_text print_format(const char *format, ...) PRINTF_LIKE(1, 2); // cut to size
+char *print_new(const char *format, ...) PRINTF_LIKE(1, 2);                // free() it
+void print_append(struct buffer *out, const char *format, ...)
+    PRINTF_LIKE(2, 3); // at most 2 KiB, without its end
+
+struct print_text print_duration(int64_t ms);                    // "2 ms", "8.1s", "3m40s", "2h05m", "3d4h"
+struct print_text print_relative(int64_t at_ms, int64_t now_ms); // "in 3m40s", "8.1s ago", "now"
+struct print_text print_size(uint64_t size_bytes);               // "512 B", "1.4 MiB"
+struct print_text print_hex(const void *id, size_t size);
 
 #endif
