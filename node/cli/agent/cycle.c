@@ -93,12 +93,12 @@ static void print_circle(const struct cycle_job *start, char text[CYCLE_TEXT_ROO
     size_t used = 0;
     text[0] = 0;
     do {
-        int size = snprintf(text + used, CYCLE_TEXT_ROOM - used, "%s -> ", job_view_short(at->name));
+        int size = snprintf(text + used, CYCLE_TEXT_ROOM - used, "%s -> ", name_short_job(at->name));
         used += (size_t)size;
         at = at->back;
     } while (at != start && used < CYCLE_TEXT_ROOM - NAME_JOB_ROOM - 16);
     snprintf(text + used, CYCLE_TEXT_ROOM - used, "%s%s", at == start ? "" : "... -> ",
-             job_view_short(start->name));
+             name_short_job(start->name));
 }
 
 struct walk {
@@ -176,7 +176,7 @@ int cycle_add_table(struct cycle *cycle, struct session *session)
 
 int cycle_refuse(const char *job, const char *circle)
 {
-    return print_failure("%s would come after itself: %s; leave one of them out", job_view_short(job),
+    return print_failure("%s would come after itself: %s; leave one of them out", name_short_job(job),
                          circle);
 }
 
@@ -185,8 +185,8 @@ void cycle_notice_missing(const struct cycle *cycle, const char *job)
     const struct cycle_job *known = find(cycle, job);
     for (const char *pattern = NULL; known && (pattern = next_pattern(known, pattern));)
         if (is_name(pattern) && !find(cycle, pattern))
-            print_notice("%s comes after %s, and there is no such job yet", job_view_short(job),
-                         job_view_short(pattern));
+            print_notice("%s comes after %s, and there is no such job yet", name_short_job(job),
+                         name_short_job(pattern));
 }
 
 int cycle_check(struct session *session, const struct definition *definition)

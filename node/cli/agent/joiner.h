@@ -25,9 +25,9 @@ enum { JOINER_BYTES_MAX = 48 * 1024 * 1024 }; // a full authority log and some n
 struct joiner_options {
     const struct token *token;     // borrowed
     const struct agent_keys *keys; // borrowed
-    const char *name;
-    bool is_chosen;            // a person typed it              // valid; borrowed
-    struct dh_secret one_time; // random, for this connection only
+    const char *name;              // valid; borrowed
+    bool is_chosen;                // a person typed it
+    struct dh_secret one_time;     // random, for this connection only
 };
 
 struct joiner {

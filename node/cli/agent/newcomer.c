@@ -4,24 +4,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/agent/roster.h"
+#include "node/cli/agent/nodes.h"
 #include "proto/member.h"
 #include "proto/parcel.h"
 
-enum { KIND_ANY = 0x100 };
-
-// The next record of a kind, or of kinds 10-13 for KIND_ANY.
-static bool next_of(struct reader *reader, unsigned kind, struct bytes *ret_record)
+// The next record of a kind.
+static bool next_of(struct reader *reader, enum envelope_kind kind, struct bytes *ret_record)
 {
-    struct bytes record;
-    while (parcel_next(reader, &record)) {
-        bool is_about_nodes =
-            record.size && record.data[0] >= ENVELOPE_INVITE && record.data[0] <= ENVELOPE_NODE;
-        if (record.size && (kind == KIND_ANY ? is_about_nodes : record.data[0] == kind)) {
-            *ret_record = record;
+    while (parcel_next(reader, ret_record))
+        if (ret_record->size && ret_record->data[0] == kind)
             return true;
-        }
-    }
     return false;
 }
 
@@ -57,19 +49,6 @@ static int take_log(struct newcomer *newcomer, const struct newcomer_claim *clai
     bool is_there =
         authority_log_has(&newcomer->log, claim->token->authority_number, &claim->token->authority_head);
     return is_there ? 0 : NEWCOMER_OLD_LOG;
-}
-
-static int take_nodes(struct newcomer *newcomer, const struct newcomer_claim *claim)
-{
-    struct roster roster = {0};
-    struct reader reader;
-    struct bytes record;
-    reader_init(&reader, claim->records);
-    while (next_of(&reader, KIND_ANY, &record))
-        roster_add(&roster, record);
-    bool is_genuine = roster_fill(&roster, &newcomer->log, &newcomer->directory);
-    roster_deinit(&roster);
-    return is_genuine ? 0 : NEWCOMER_FORGED;
 }
 
 // The admission they named, the invite it rests on and who signed both.
@@ -135,8 +114,8 @@ int newcomer_init(struct newcomer *newcomer, const struct newcomer_claim *claim)
     int outcome = count_all(claim->records, &count);
     if (outcome == 0)
         outcome = take_log(newcomer, claim);
-    if (outcome == 0)
-        outcome = take_nodes(newcomer, claim);
+    if (outcome == 0 && !nodes_fill(claim->records, &newcomer->log, &newcomer->directory))
+        outcome = NEWCOMER_FORGED;
     if (outcome == 0)
         outcome = check_admission(newcomer, claim);
     return outcome ? outcome : take_members(newcomer, claim, count);

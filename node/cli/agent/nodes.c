@@ -1,45 +1,72 @@
 #include "node/cli/agent/nodes.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "crdt/scope.h"
-#include "node/cli/agent/roster.h"
 #include "node/cli/output/print.h"
 #include "proto/parcel.h"
 
-static int fill(const struct session *session, const struct buffer *records, struct directory *directory)
+enum { PASS_COUNT_MAX = 64 }; // whoever shows records in a decent order needs one or two
+
+static bool is_about_nodes(struct bytes record)
 {
-    struct roster roster = {0};
-    struct reader reader;
-    struct bytes record;
-    reader_init(&reader, buffer_view(records));
-    while (parcel_next(&reader, &record))
-        roster_add(&roster, record);
-    bool is_genuine = roster_fill(&roster, &session->trust.log, directory);
-    roster_deinit(&roster);
-    return is_genuine
-               ? COMMAND_DONE
-               : print_failure("the agent shows records about nodes that are not genuine; do not trust it");
+    return record.size && record.size <= LIMIT_RECORD_SIZE_MAX && record.data[0] >= ENVELOPE_INVITE &&
+           record.data[0] <= ENVELOPE_NODE;
 }
 
-int nodes_open(struct session *session, struct directory *ret_directory)
+// A record may rest on another that comes later (an admission on its invite, keys on their admission), so
+// what is refused for that reason is tried again as long as anything else goes in.
+static bool add_all(struct bytes *records, size_t count, const struct authority_log *log,
+                    struct directory *directory)
 {
+    for (size_t pass = 0, before = count + 1; pass < PASS_COUNT_MAX && count < before; pass++) {
+        before = count;
+        count = 0;
+        for (size_t i = 0; i < before; i++) {
+            int outcome = directory_add(directory, log, records[i]);
+            if (outcome == DIRECTORY_FORGED || outcome == DIRECTORY_MALFORMED)
+                return false;
+            if (outcome == DIRECTORY_NODE_UNKNOWN || outcome == DIRECTORY_INVITE_UNKNOWN ||
+                outcome == DIRECTORY_ADMISSION_UNKNOWN)
+                records[count++] = records[i];
+        }
+    }
+    return true;
+}
+
+bool nodes_fill(struct bytes parcel, const struct authority_log *log, struct directory *directory)
+{
+    struct reader reader;
+    struct bytes record, *records = NULL;
+    size_t count = 0, capacity = 0;
+    reader_init(&reader, parcel);
+    while (parcel_next(&reader, &record))
+        if (is_about_nodes(record))
+            *APPEND(records, count, capacity) = record;
+    bool is_genuine = add_all(records, count, log, directory);
+    free(records);
+    return is_genuine;
+}
+
+int nodes_open(const struct command_line *line, struct session *ret_session)
+{
+    struct client *client = &ret_session->client;
+    const struct authority_log *log = &ret_session->trust.log;
     struct control_reply reply;
     struct buffer records = {0};
-    directory_init(ret_directory);
-    client_send(&session->client, &(struct control_request){
-                                      .kind = CONTROL_AUTHORITY,
-                                      .from_number = authority_log_get_head(&session->trust.log).number + 1});
-    while (client_next(&session->client, CONTROL_REPLY_RECORD, &reply)) {
-        bool is_about_nodes = reply.is.record.size && reply.is.record.size <= LIMIT_RECORD_SIZE_MAX &&
-                              reply.is.record.data[0] >= ENVELOPE_INVITE &&
-                              reply.is.record.data[0] <= ENVELOPE_NODE;
-        if (is_about_nodes)
+    int status = session_open_signing(line, ret_session);
+    if (status != COMMAND_DONE)
+        return status;
+    directory_init(&ret_session->directory);
+    client_send(client, &(struct control_request){.kind = CONTROL_AUTHORITY,
+                                                  .from_number = authority_log_get_head(log).number + 1});
+    while (client_next(client, CONTROL_REPLY_RECORD, &reply))
+        if (is_about_nodes(reply.is.record))
             parcel_add(&records, reply.is.record);
-    }
-    int status = client_end(&session->client);
-    if (status == COMMAND_DONE)
-        status = fill(session, &records, ret_directory);
+    status = client_end(client);
+    if (status == COMMAND_DONE && !nodes_fill(buffer_view(&records), log, &ret_session->directory))
+        status = print_failure("the agent shows records about nodes that are not genuine; do not trust it");
     buffer_deinit(&records);
     return status;
 }
@@ -57,8 +84,7 @@ static int refuse_two(const char *text, const struct node_id *one, const struct 
 }
 
 // Members first, then those that left, then those that were expelled.
-static int find_id(struct session *session, const struct directory *directory, const char *text,
-                   struct node_id *ret_id)
+static int find_id(struct session *session, const char *text, struct node_id *ret_id)
 {
     struct control_reply reply;
     struct node_id here[2], left = {{0}};
@@ -77,24 +103,22 @@ static int find_id(struct session *session, const struct directory *directory, c
     if (status == COMMAND_DONE && count > 1)
         return refuse_two(text, &here[0], &here[1]);
     *ret_id = count ? here[0] : left;
-    for (const struct directory_node *node = NULL; (node = directory_next(directory, node));)
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
         if (node_id_is_zero(ret_id) && is_called(&node->id, node->name, text))
             *ret_id = node->id;
     return status;
 }
 
-int nodes_find(struct session *session, const struct directory *directory, const char *text,
-               const struct directory_node **ret_node)
+int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node)
 {
     struct node_id id = {{0}};
-    int status = find_id(session, directory, text, &id);
+    int status = find_id(session, text, &id);
     if (status != COMMAND_DONE)
         return status;
-    *ret_node = directory_find(directory, &id);
-    if (*ret_node)
-        return COMMAND_DONE;
-    print_failure("no node is called %s; `katydid members` lists them", text);
-    return COMMAND_NOT_FOUND;
+    *ret_node = directory_find(&session->directory, &id);
+    if (!*ret_node)
+        return print_status(COMMAND_NOT_FOUND, "no node is called %s; `katydid members` lists them", text);
+    return COMMAND_DONE;
 }
 
 int nodes_check_unique(const struct directory *directory, const char *text, const struct directory_node *node)
@@ -144,12 +168,12 @@ void nodes_sign(const struct session *session, const struct node_record *record,
     buffer_deinit(&body);
 }
 
-int nodes_expel(const struct session *session, const struct directory *directory,
-                const struct directory_node *node, bool is_purged, struct buffer *out)
+int nodes_expel(const struct session *session, const struct directory_node *node, bool is_purged,
+                struct buffer *out)
 {
     struct node_record record = nodes_record(session, node);
     struct buffer kept = {0};
-    const struct tree *records = &directory->records;
+    const struct tree *records = &session->directory.records;
     const struct directory_record *admission;
     for (const struct tree_node *at = tree_find_first(records); at;
          at = tree_find_after(records, &admission->id)) {

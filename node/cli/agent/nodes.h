@@ -7,11 +7,15 @@
 #include "crdt/directory.h"
 #include "node/cli/agent/session.h"
 
-// Asks the agent for all records about nodes. `ret_directory` needs directory_deinit in any case.
-int nodes_open(struct session *session, struct directory *ret_directory) WARN_UNUSED;
+// Fills the directory with the records about nodes in a parcel (proto/parcel.h) that hold under the log, in
+// whatever order they are. False: one that is forged or malformed is among them.
+bool nodes_fill(struct bytes parcel, const struct authority_log *log,
+                struct directory *directory) WARN_UNUSED;
+
+// As session_open_signing, with all records about nodes that the agent has in session->directory.
+int nodes_open(const struct command_line *line, struct session *ret_session) WARN_UNUSED;
 // By name or by the beginning of its id; who is a member comes before who was one.
-int nodes_find(struct session *session, const struct directory *directory, const char *text,
-               const struct directory_node **ret_node) WARN_UNUSED;
+int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node) WARN_UNUSED;
 
 // Whether the operator may invite or change a node with these labels.
 int nodes_check_scope(const struct session *session, const struct labels *labels) WARN_UNUSED;
@@ -22,8 +26,8 @@ struct node_record nodes_record(const struct session *session, const struct dire
 int nodes_check_unique(const struct directory *directory, const char *text,
                        const struct directory_node *node) WARN_UNUSED;
 // Appends the envelope that expels the node; the machines it let in stay.
-int nodes_expel(const struct session *session, const struct directory *directory,
-                const struct directory_node *node, bool is_purged, struct buffer *out) WARN_UNUSED;
+int nodes_expel(const struct session *session, const struct directory_node *node, bool is_purged,
+                struct buffer *out) WARN_UNUSED;
 void nodes_sign(const struct session *session, const struct node_record *record, struct buffer *out);
 
 #endif

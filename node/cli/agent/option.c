@@ -4,8 +4,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/cli/job/add_options.h"
 #include "node/cli/job/job_value.h"
+#include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
+#include "node/core/calendar/duration.h"
+#include "node/io/clock.h"
 
 void option_host_name(char ret_name[NAME_ROOM])
 {
@@ -32,20 +36,11 @@ int option_labels(const struct command_line *line, struct arena *arena, struct l
     arena->ceiling = SIZE_MAX; // the size of argv bounds it
     struct job_file_node *map = job_file_map(arena);
     struct job_file_error error;
-    struct job_value reader = {arena, &error};
-    struct labels labels = {0};
-    const char *text;
-    for (size_t i = 0; (text = command_line_find_nth(line, "label", i)); i++) {
-        const char *equals = strchr(text, '=');
-        if (!equals || equals == text)
-            return print_usage("--label %s: write --label NAME=VALUE", text);
-        job_file_set(arena, map, arena_text(arena, bytes_of(text, (size_t)(equals - text))),
-                     job_file_scalar(arena, equals + 1));
-    }
-    if (map->count && !job_value_labels(&reader, map, &labels))
+    int status = add_options_pairs(line, "label", arena, map);
+    const struct job_file_node *pairs = job_file_find(map, "label");
+    if (pairs && !job_value_labels(&(struct job_value){arena, &error}, pairs, ret_labels))
         return print_usage("--label: %s", error.text);
-    *ret_labels = labels;
-    return COMMAND_DONE;
+    return status;
 }
 
 int option_check_host(const char *where, const char *text)
@@ -64,18 +59,47 @@ int option_find_host(const char *where, const char *text, uint16_t port, struct 
     return status;
 }
 
+int option_count(const struct command_line *line, const char *option, uint32_t most, uint32_t *ret_count)
+{
+    const char *text = command_line_find(line, option);
+    if (text && !command_line_parse_count(text, most, ret_count))
+        return print_usage("--%s %s: write a number from 1 to %u", option, text, most);
+    return COMMAND_DONE;
+}
+
+int option_duration(const struct command_line *line, const char *option, uint64_t *ret_ms)
+{
+    const char *text = command_line_find(line, option);
+    struct trigger_error error;
+    if (text && !duration_parse(text, ret_ms, &error))
+        return print_usage("--%s %s: %s", option, text, error.text);
+    return COMMAND_DONE;
+}
+
 int option_time(const struct command_line *line, const char *option, const struct typed_time_context *context,
-                struct typed_time *ret_time)
+                int64_t *ret_ms)
 {
     const char *text = command_line_find(line, option);
     char note[TYPED_TIME_NOTE_ROOM];
+    struct typed_time time;
     struct trigger_error error;
     if (!text)
         return COMMAND_DONE;
-    if (!typed_time_parse(text, context, ret_time, &error))
+    if (!typed_time_parse(text, context, &time, &error))
         return print_usage("--%s %.80s: column %zu: %s", option, text, error.column, error.text);
-    typed_time_note(ret_time, context->zone, note);
+    typed_time_note(&time, context->zone, note);
     if (note[0])
         print_notice("--%s: %s", option, note);
+    *ret_ms = time.ms;
     return COMMAND_DONE;
+}
+
+int option_future(const struct command_line *line, const char *option, int64_t *ret_ms)
+{
+    const char *text = command_line_find(line, option);
+    const struct typed_time_context context = {zone_file_local().zone, clock_wall_ms(), TYPED_TIME_FUTURE};
+    int status = option_time(line, option, &context, ret_ms);
+    if (status == COMMAND_DONE && text && *ret_ms <= context.now_ms)
+        return print_usage("--%s %s: that time has passed", option, text);
+    return status;
 }

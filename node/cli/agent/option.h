@@ -1,4 +1,4 @@
-// option.h - what several commands take alike: names and labels of nodes, hosts, times.
+// option.h - what several commands take alike: names and labels of nodes, hosts, numbers, times.
 //
 // Functions that return int give a command_status; what is wrong has been said on stderr.
 #ifndef NODE_CLI_AGENT_OPTION_H
@@ -13,7 +13,7 @@
 void option_host_name(char ret_name[NAME_ROOM]);
 // --OPTION NAME; not given, `ret_name` stays.
 int option_name(const struct command_line *line, const char *option, char ret_name[NAME_ROOM]) WARN_UNUSED;
-// Every --label K=V, in the arena.
+// Every --label K=V, in the arena; none given, `ret_labels` stays.
 int option_labels(const struct command_line *line, struct arena *arena,
                   struct labels *ret_labels) WARN_UNUSED;
 
@@ -24,9 +24,14 @@ enum { OPTION_PORT_DEFAULT = 5289 };
 int option_check_host(const char *where, const char *text);
 int option_find_host(const char *where, const char *text, uint16_t port, struct lookup *ret_host);
 
-// --from, --until, --since. Says what was made of a time that the clock never shows, or shows twice. Without
-// the option *ret_time is left as it was.
+// Each leaves its result as it was where the option is not given.
+int option_count(const struct command_line *line, const char *option, uint32_t most,
+                 uint32_t *ret_count) WARN_UNUSED;
+int option_duration(const struct command_line *line, const char *option, uint64_t *ret_ms) WARN_UNUSED;
+// Says what was made of a time that the clock never shows, or shows twice.
 int option_time(const struct command_line *line, const char *option, const struct typed_time_context *context,
-                struct typed_time *ret_time) WARN_UNUSED;
+                int64_t *ret_ms) WARN_UNUSED;
+// The same on this machine's clock, of a time that has not passed.
+int option_future(const struct command_line *line, const char *option, int64_t *ret_ms) WARN_UNUSED;
 
 #endif

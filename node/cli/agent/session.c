@@ -1,5 +1,7 @@
 #include "node/cli/agent/session.h"
 
+#include <stdlib.h>
+
 int session_open(const struct command_line *line, struct session *ret_session)
 {
     *ret_session = (struct session){0};
@@ -30,18 +32,43 @@ int session_open_job(const struct command_line *line, const char *action, struct
     return status;
 }
 
+static void drop_records(struct session *session)
+{
+    while (session->record_count)
+        buffer_deinit(&session->records[--session->record_count]);
+}
+
 void session_close(struct session *session)
 {
+    drop_records(session);
+    free(session->records);
+    directory_deinit(&session->directory);
     job_view_close(&session->view);
     sign_close(&session->signer);
     trust_close(&session->trust);
     client_close(&session->client);
 }
 
-int session_put(struct session *session, struct buffer *record)
+int session_find_job(struct session *session, const char *job)
 {
-    struct bytes view = buffer_view(record);
-    int status = sign_put(&session->client, &view, 1);
-    buffer_deinit(record);
+    job_view_close(&session->view);
+    return job_view_open_or_none(&session->client, &session->trust, job, &session->view);
+}
+
+struct buffer *session_add(struct session *session)
+{
+    struct buffer *record = APPEND(session->records, session->record_count, session->record_capacity);
+    *record = (struct buffer){0};
+    return record;
+}
+
+int session_put(struct session *session)
+{
+    struct bytes *views = base_alloc(session->record_count + 1, sizeof *views);
+    for (size_t i = 0; i < session->record_count; i++)
+        views[i] = buffer_view(&session->records[i]);
+    int status = sign_put(&session->client, views, session->record_count);
+    free(views);
+    drop_records(session);
     return status;
 }

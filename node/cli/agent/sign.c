@@ -80,7 +80,7 @@ int sign_open(const struct command_line *line, struct client *client, const stru
               struct signer *ret_signer)
 {
     struct keystore_key key = {0};
-    *ret_signer = (struct signer){.client = client, .trust = trust};
+    *ret_signer = (struct signer){.trust = trust};
     int status = load_key(line, trust, &key);
     if (status == COMMAND_DONE)
         status = check_key(trust, &key);
@@ -101,14 +101,9 @@ void sign_close(struct signer *signer)
     sodium_memzero(signer, sizeof *signer);
 }
 
-static const struct authority_log_grant *present_grant(const struct signer *signer)
-{
-    return &signer->operator_->grants[signer->operator_->grant_count - 1];
-}
-
 int sign_check(const struct signer *signer, const char *action, const char *namespace_name, const char *user)
 {
-    const struct authority_log_grant *grant = present_grant(signer);
+    const struct authority_log_grant *grant = &signer->operator_->grants[signer->operator_->grant_count - 1];
     const char *name = signer->operator_->name;
     if (grant->not_after_ms && grant->not_after_ms < clock_wall_ms())
         return print_failure(

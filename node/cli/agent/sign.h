@@ -10,7 +10,6 @@
 #include "node/cli/agent/trust.h"
 
 struct signer {
-    struct client *client;      // borrowed
     const struct trust *trust;  // borrowed
     struct envelope_signer key; // wiped by sign_close
     struct stamp_clock stamps;

@@ -64,7 +64,7 @@ static void add_jobs(json_t *object, const struct definition_trigger *trigger)
 {
     json_t *jobs = json_array();
     for (size_t i = 0; i < trigger->job_count; i++)
-        json_array_append_new(jobs, json_string(job_view_short(trigger->jobs[i])));
+        json_array_append_new(jobs, json_string(name_short_job(trigger->jobs[i])));
     json_object_set_new(object, "after", jobs);
     json_object_set_new(object, "outcome", json_string(definition_outcomes[trigger->outcome]));
     json_object_set_new(object, "wait", json_string(trigger->all ? "all" : "any"));
@@ -97,7 +97,7 @@ json_t *trigger_view_document(const struct definition_trigger *trigger)
         add_calendar(object, trigger);
         break;
     case DEFINITION_EVENT:
-        json_object_set_new(object, "event", json_string(job_view_short(trigger->name)));
+        json_object_set_new(object, "event", json_string(name_short_job(trigger->name)));
         json_object_set_new(object, "from", json_string(definition_from_words[trigger->from]));
         add_nodes(object, trigger);
         add_rate(object, trigger);
@@ -157,7 +157,7 @@ static void explain_event(const struct definition_trigger *trigger, struct phras
     static const char *const FROM[] = {"an operator", "a node", "an operator or a node"};
     phrase_add(phrase, "when %s", FROM[trigger->from]);
     explain_nodes(phrase, trigger);
-    phrase_add(phrase, " tells of the event %s", job_view_short(trigger->name));
+    phrase_add(phrase, " tells of the event %s", name_short_job(trigger->name));
     add_duration(phrase, ", once none came for ", trigger->quiet_ms);
     add_duration(phrase, ", at most once in ", trigger->throttle_ms);
 }
@@ -167,7 +167,7 @@ static void explain_after(const struct definition_trigger *trigger, struct phras
     static const char *const OUTCOMES[] = {" ok", " not ok", ""};
     phrase_add(phrase, trigger->all ? "when " : trigger->job_count > 1 ? "each time one of " : "each time ");
     for (size_t i = 0; i < trigger->job_count; i++)
-        phrase_add(phrase, "%s%s", phrase_joint(i, trigger->job_count), job_view_short(trigger->jobs[i]));
+        phrase_add(phrase, "%s%s", phrase_joint(i, trigger->job_count), name_short_job(trigger->jobs[i]));
     phrase_add(phrase, "%s ended%s", trigger->all ? " have all" : " has", OUTCOMES[trigger->outcome]);
     if (trigger->all)
         phrase_add(phrase, trigger->latest ? ", whatever their due times" : " for the same due time");

@@ -102,7 +102,7 @@ static json_t *next_document(const struct preview *preview)
 static void print_added(const struct job_schema_job *job, const struct preview *preview, const char *name)
 {
     const struct definition *definition = &job->definition;
-    print_line("added %s, to run as %s", job_view_short(name), definition->user);
+    print_line("added %s, to run as %s", name, definition->user);
     if (job->needs_zone && !job->has_zone)
         print_line("zone  %s, the one of this machine; --zone says otherwise", definition->zone);
     print_next(preview);
@@ -110,31 +110,26 @@ static void print_added(const struct job_schema_job *job, const struct preview *
         print_line("note  at-least-once: while the fleet is split, each part of it runs the job");
 }
 
-static int sign_and_put(struct session *session, struct job_schema_job *job, const struct job_view *view,
-                        struct record_id *ret_id)
+static int put_job(const struct command_line *line, struct session *session, struct job_schema_job *job,
+                   const struct preview *preview)
 {
-    struct buffer record = {0};
-    job_change_begin(&job->definition, view->dead_life + 1, sign_stamp(&session->signer));
-    *ret_id = sign_definition(&session->signer, &job->definition, &record);
-    return session_put(session, &record);
-}
-
-// A job nobody may run is taken all the same: the node may come later. But it is said.
-static void notice_problem(struct session *session, const char *name)
-{
-    struct job_view view = {0};
-    if (job_view_open_or_none(&session->client, &session->trust, name, &view) == COMMAND_DONE && view.row &&
-        view.row->problem[0])
-        print_notice("%s: %s", job_view_short(name), view.row->problem);
-    job_view_close(&view);
+    const char *name = name_short_job(session->view.job);
+    job_change_begin(&job->definition, session->view.dead_life + 1, sign_stamp(&session->signer));
+    struct record_id id = sign_definition(&session->signer, &job->definition, session_add(session));
+    int status = session_put(session);
+    if (status == COMMAND_DONE && command_line_has(line, "json"))
+        document_print(json_pack("{s:s, s:o, s:o, s:o}", "name", name, "life",
+                                 document_number(job->definition.life), "record",
+                                 document_hex(&id, sizeof id), "next", next_document(preview)));
+    else if (status == COMMAND_DONE)
+        print_added(job, preview, name);
+    return status;
 }
 
 static int add_to_fleet(const struct command_line *line, struct job_schema_job *job,
                         const struct preview *preview)
 {
     struct session session;
-    struct job_view view = {0};
-    struct record_id id;
     char name[NAME_JOB_ROOM];
     const struct definition *definition = &job->definition;
     name_join_job(definition->namespace_name, definition->name, name);
@@ -142,23 +137,18 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     if (status == COMMAND_DONE)
         status = sign_check(&session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user);
     if (status == COMMAND_DONE)
-        status = job_view_open_or_none(&session.client, &session.trust, name, &view);
-    if (status == COMMAND_DONE && view.row)
+        status = session_find_job(&session, name);
+    if (status == COMMAND_DONE && session.view.row)
         status = print_failure("job %s exists already; change it with `katydid edit %s` or `katydid apply`",
-                               job_view_short(name), job_view_short(name));
+                               name_short_job(name), name_short_job(name));
     if (status == COMMAND_DONE)
         status = cycle_check(&session, definition);
     if (status == COMMAND_DONE)
-        status = sign_and_put(&session, job, &view, &id);
-    if (status == COMMAND_DONE && command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:o, s:o, s:o}", "name", job_view_short(name), "life",
-                                 document_number(definition->life), "record", document_hex(&id, sizeof id),
-                                 "next", next_document(preview)));
-    else if (status == COMMAND_DONE)
-        print_added(job, preview, name);
-    if (status == COMMAND_DONE)
-        notice_problem(&session, name);
-    job_view_close(&view);
+        status = put_job(line, &session, job, preview);
+    // A job nobody may run is taken all the same: the node may come later. But it is said.
+    if (status == COMMAND_DONE && session_find_job(&session, name) == COMMAND_DONE && session.view.row &&
+        session.view.row->problem[0])
+        print_notice("%s: %s", name_short_job(name), session.view.row->problem);
     session_close(&session);
     return status;
 }
@@ -167,21 +157,19 @@ int commands_add(const struct command_line *line)
 {
     struct arena arena = {0};
     struct job_schema_job job;
-    struct zone_file zone;
-    struct preview preview;
+    const struct zone_file zone = zone_file_local();
+    struct preview preview = {0};
     struct preview_error error;
-    zone_file_open_local(&zone);
     int status = read_job(line, zone.name, &arena, &job);
     if (status == COMMAND_DONE && preview_open_definition(&job.definition, NULL, &preview, &error))
         status = print_failure("%s", error.error.text);
-    else if (status == COMMAND_DONE) {
+    if (status == COMMAND_DONE)
         status = check_future(&preview, &job.definition);
-        if (status == COMMAND_DONE) {
-            warn_secrets(&job.definition);
-            status = add_to_fleet(line, &job, &preview);
-        }
-        preview_close(&preview);
+    if (status == COMMAND_DONE) {
+        warn_secrets(&job.definition);
+        status = add_to_fleet(line, &job, &preview);
     }
+    preview_close(&preview);
     arena_deinit(&arena);
     return status;
 }

@@ -5,6 +5,7 @@
 
 #include "node/cli/agent/cycle.h"
 #include "node/cli/agent/job_view.h"
+#include "node/cli/agent/option.h"
 #include "node/cli/agent/trigger_view.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/job_set.h"
@@ -31,42 +32,38 @@ enum {
 
 // ---- clocks that change ----
 
-// What the job does at one change of its zone's clock, in words; false: it is not touched by it.
-static bool describe_change(const struct definition *definition, const struct dst_note_change *change,
-                            char *out, size_t room)
+// Due times within three hours of a change of the clock; SIZE_MAX: they cannot be computed.
+static size_t count_around(const struct definition *definition, const struct dst_note_change *change)
 {
-    struct definition other = *definition;
-    struct preview as_is, otherwise;
+    struct preview preview;
     struct preview_error error;
     int64_t jump_ms = change->at_s * 1000, hours_ms = 3 * 3600 * 1000LL, due_ms = jump_ms - hours_ms;
-    bool is_forward = change->after.utc_offset_s > change->before.utc_offset_s;
-    size_t counts[2] = {0, 0};
-    other.gap = definition->gap == DEFINITION_GAP_SKIP ? DEFINITION_GAP_RUN_AFTER : DEFINITION_GAP_SKIP;
-    other.overlap =
-        definition->overlap == DEFINITION_OVERLAP_TWICE ? DEFINITION_OVERLAP_ONCE : DEFINITION_OVERLAP_TWICE;
-    if (preview_open_definition(definition, NULL, &as_is, &error))
-        return false;
-    if (preview_open_definition(&other, NULL, &otherwise, &error)) {
-        preview_close(&as_is);
-        return false;
-    }
-    while (preview_next(&as_is, due_ms, &due_ms) && due_ms < jump_ms + hours_ms)
-        counts[0]++;
-    due_ms = jump_ms - hours_ms;
-    while (preview_next(&otherwise, due_ms, &due_ms) && due_ms < jump_ms + hours_ms)
-        counts[1]++;
-    preview_close(&as_is);
-    preview_close(&otherwise);
-    if (counts[0] == counts[1])
-        return false;
-    snprintf(out, room, "%s",
-             is_forward ? (definition->gap == DEFINITION_GAP_SKIP
-                               ? "what the clock jumps over is left out (gap: skip)"
-                               : "what the clock jumps over runs right after the jump (gap: run-after)")
-                        : (definition->overlap == DEFINITION_OVERLAP_TWICE
-                               ? "what the clock shows twice runs twice (overlap: twice)"
-                               : "what the clock shows twice runs the first time (overlap: once)"));
-    return true;
+    size_t count = 0;
+    if (preview_open_definition(definition, NULL, &preview, &error))
+        return SIZE_MAX;
+    while (preview_next(&preview, due_ms, &due_ms) && due_ms < jump_ms + hours_ms)
+        count++;
+    preview_close(&preview);
+    return count;
+}
+
+// What the job does at one change of its zone's clock: it is touched if the opposite rules would do
+// otherwise.
+static const char *describe_change(const struct definition *definition, const struct dst_note_change *change)
+{
+    struct definition other = *definition;
+    bool skips = definition->gap == DEFINITION_GAP_SKIP,
+         repeats = definition->overlap == DEFINITION_OVERLAP_TWICE;
+    other.gap = skips ? DEFINITION_GAP_RUN_AFTER : DEFINITION_GAP_SKIP;
+    other.overlap = repeats ? DEFINITION_OVERLAP_ONCE : DEFINITION_OVERLAP_TWICE;
+    size_t as_is = count_around(definition, change), otherwise = count_around(&other, change);
+    if (as_is == otherwise || otherwise == SIZE_MAX)
+        return "no due time is touched";
+    if (change->after.utc_offset_s > change->before.utc_offset_s)
+        return skips ? "what the clock jumps over is left out (gap: skip)"
+                     : "what the clock jumps over runs right after the jump (gap: run-after)";
+    return repeats ? "what the clock shows twice runs twice (overlap: twice)"
+                   : "what the clock shows twice runs the first time (overlap: once)";
 }
 
 // Intervals go on whatever the clock does: nothing to say of its changes.
@@ -82,9 +79,9 @@ static json_t *list_changes(const struct definition *definition, const struct zo
     struct dst_note_change change;
     int64_t at_s = now_ms / 1000;
     while (dst_note_next_change(zone, at_s, &change) && change.at_s < now_ms / 1000 + 366 * 24 * 3600) {
-        char when[DST_NOTE_TEXT_SIZE], what[128] = "no due time is touched";
+        char when[DST_NOTE_TEXT_SIZE];
+        const char *what = describe_change(definition, &change);
         dst_note_print_change(&change, when);
-        (void)describe_change(definition, &change, what, sizeof what);
         json_array_append_new(list, json_pack("{s:o, s:s, s:s}", "at", document_time(change.at_s * 1000),
                                               "change", when, "effect", what));
         if (!is_silent)
@@ -136,17 +133,14 @@ static json_t *check_job(const struct definition *definition, bool is_json)
     struct preview preview;
     struct preview_error error;
     char job[NAME_JOB_ROOM], modifiers[EXPLAIN_TEXT_SIZE] = "";
-    json_t *blackouts = json_array();
     int64_t now_ms = clock_wall_ms();
     name_join_job(definition->namespace_name, definition->name, job);
-    if (preview_open_definition(definition, NULL, &preview, &error)) {
-        json_decref(blackouts);
+    if (preview_open_definition(definition, NULL, &preview, &error))
         return NULL; // said when the file was read
-    }
     if (!is_json)
-        print_line("%s", job_view_short(job));
-    json_t *object = json_object();
-    json_object_set_new(object, "job", json_string(job_view_short(job)));
+        print_line("%s", name_short_job(job));
+    json_t *object = json_object(), *blackouts = json_array();
+    json_object_set_new(object, "job", json_string(name_short_job(job)));
     json_object_set_new(object, "when", list_triggers(definition, &preview, is_json));
     trigger_view_modifiers(definition, modifiers);
     json_object_set_new(object, "but", document_text_or_null(modifiers));
@@ -245,7 +239,7 @@ static json_t *list_crowd(const struct job_set *set, const struct instant_of_job
         const struct definition *definition = &set->jobs[instants[crowd->first + i].job].definition;
         char job[NAME_JOB_ROOM];
         name_join_job(definition->namespace_name, definition->name, job);
-        json_array_append_new(names, json_string(job_view_short(job)));
+        json_array_append_new(names, json_string(name_short_job(job)));
     }
     return names;
 }
@@ -284,16 +278,6 @@ static json_t *check_clashes(const struct job_set *set, size_t most, bool is_jso
 
 // ---- the command ----
 
-static int read_files(const struct command_line *line, struct job_set *set)
-{
-    const struct job_schema_context context = {.user = "nobody", .now_ms = clock_wall_ms()};
-    const char *path;
-    int status = COMMAND_DONE;
-    for (size_t i = 0; status == COMMAND_DONE && (path = command_line_argument(line, i)); i++)
-        status = job_set_add_file(set, path, &context);
-    return status;
-}
-
 // The files alone, as they would be in an empty fleet.
 static int refuse_circles(const struct job_set *set)
 {
@@ -307,33 +291,36 @@ static int refuse_circles(const struct job_set *set)
     return status;
 }
 
-int commands_check(const struct command_line *line)
+static void check_all(const struct job_set *set, size_t most, bool is_json)
 {
-    struct job_set set = {0};
-    uint32_t most = CHECK_CLASH_DEFAULT;
-    const char *clash = command_line_find(line, "clash");
-    bool is_json = command_line_has(line, "json");
-    if (clash && !command_line_parse_count(clash, 1000000, &most))
-        return print_usage("--clash %s: write a number from 1 to 1000000", clash);
-    int status = read_files(line, &set);
-    if (status == COMMAND_DONE)
-        status = refuse_circles(&set);
     json_t *jobs = json_array();
-    for (size_t i = 0; status == COMMAND_DONE && i < set.job_count; i++) {
-        if (i && !is_json)
+    for (size_t i = 0; i < set->job_count; i++) {
+        json_array_append_new(jobs, check_job(&set->jobs[i].definition, is_json));
+        if (!is_json)
             printf("\n");
-        json_array_append_new(jobs, check_job(&set.jobs[i].definition, is_json));
     }
-    if (status == COMMAND_DONE && set.job_count && !is_json)
-        printf("\n");
-    json_t *clashes = status == COMMAND_DONE ? check_clashes(&set, most, is_json) : json_array();
-    if (status == COMMAND_DONE && is_json)
+    json_t *clashes = check_clashes(set, most, is_json);
+    if (is_json)
         document_print(json_pack("{s:O, s:O}", "items", jobs, "clashes", clashes));
-    else if (status == COMMAND_DONE)
-        print_line("%zu job%s, all fine%s", set.job_count, set.job_count == 1 ? "" : "s",
+    else
+        print_line("%zu job%s, all fine%s", set->job_count, set->job_count == 1 ? "" : "s",
                    json_array_size(clashes) ? " but for the clashes" : "");
     json_decref(jobs);
     json_decref(clashes);
+}
+
+int commands_check(const struct command_line *line)
+{
+    const struct job_schema_context context = {.user = "nobody", .now_ms = clock_wall_ms()};
+    struct job_set set = {0};
+    uint32_t most = CHECK_CLASH_DEFAULT;
+    int status = option_count(line, "clash", 1000000, &most);
+    for (size_t i = 0; status == COMMAND_DONE && i < line->argument_count; i++)
+        status = job_set_add_file(&set, line->arguments[i], &context);
+    if (status == COMMAND_DONE)
+        status = refuse_circles(&set);
+    if (status == COMMAND_DONE)
+        check_all(&set, most, command_line_has(line, "json"));
     job_set_deinit(&set);
     return status;
 }

@@ -45,16 +45,10 @@ static void print_others(uint32_t count, int64_t offset_ms)
                    print_duration(llabs(offset_ms)).text, offset_ms < 0 ? "behind" : "ahead of");
 }
 
-static void print_clock(const struct command_line *line, const struct control_status *status)
+static void print_clock(const struct control_status *status)
 {
-    struct zone_file zone;
-    if (command_line_has(line, "json")) {
-        document_print(clock_document(status));
-        return;
-    }
-    zone_file_open_local(&zone);
     print_line("node      %s", status->node_name);
-    print_line("clock     %s", local_time_long(zone.zone, status->wall_ms).text);
+    print_line("clock     %s", local_time_long(zone_file_local().zone, status->wall_ms).text);
     print_line("trusted   %s%s%s", status->clock_trusted ? "yes" : "no", status->clock_reason[0] ? ": " : "",
                status->clock_reason);
     print_error(status->clock_error_ms);
@@ -65,19 +59,20 @@ static int show(const struct command_line *line, struct client *client)
 {
     struct control_reply reply;
     int status = client_ask_self(client, &reply);
-    if (status == COMMAND_DONE)
-        print_clock(line, &reply.is.status);
+    if (status == COMMAND_DONE && command_line_has(line, "json"))
+        document_print(clock_document(&reply.is.status));
+    else if (status == COMMAND_DONE)
+        print_clock(&reply.is.status);
     return status; // problems of other kinds are the business of `status`
 }
 
 static int trust(const struct command_line *line, struct client *client)
 {
-    struct control_request request = {.kind = CONTROL_CLOCK_TRUST};
+    struct control_request request = {.kind = CONTROL_CLOCK_TRUST, .undo = command_line_has(line, "undo")};
     struct control_reply reply;
     char node[NAME_ROOM] = "";
     if (client_ask_self(client, &reply) == COMMAND_DONE)
         snprintf(node, sizeof node, "%s", reply.is.status.node_name);
-    request.undo = command_line_has(line, "undo");
     if (client_tell(client, &request) != COMMAND_DONE)
         return client_end(client);
     if (command_line_has(line, "json"))
@@ -90,7 +85,7 @@ static int trust(const struct command_line *line, struct client *client)
 
 int commands_clock(const struct command_line *line)
 {
-    struct client client = {.socket = -1};
+    struct client client = {0};
     const char *action = command_line_argument(line, 0);
     if (action && strcmp(action, "trust") != 0)
         return print_usage("clock %s: write `katydid clock` or `katydid clock trust`", action);

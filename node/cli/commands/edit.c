@@ -70,7 +70,7 @@ static int read_back(struct editing *editing)
     if (status == COMMAND_DONE &&
         (editing->set.job_count != 1 || !job_set_has_job(&editing->set, base->namespace_name, base->name)))
         return print_failure("%s: it must hold %s and no other job; a job cannot be renamed", editing->path,
-                             job_view_short(editing->view->job));
+                             name_short_job(editing->view->job));
     return status;
 }
 
@@ -82,10 +82,10 @@ static int check_base(struct editing *editing)
     if (status == COMMAND_DONE && !hash_equal(&now.signed_.id.hash, &editing->view->signed_.id.hash)) {
         status = print_failure(
             "%s was changed by %s meanwhile (version %llu); nothing was changed, your text is in %s",
-            job_view_short(now.job), now.signed_.signer, (unsigned long long)now.signed_.definition.version,
+            name_short_job(now.job), now.signed_.signer, (unsigned long long)now.signed_.definition.version,
             editing->path);
         struct buffer theirs = {0};
-        job_yaml_print(&now.signed_.definition, job_view_short(now.job), &theirs);
+        job_yaml_print(&now.signed_.definition, name_short_job(now.job), &theirs);
         diff_print(buffer_view(&editing->before), buffer_view(&theirs), stderr);
         buffer_deinit(&theirs);
     }
@@ -95,17 +95,17 @@ static int check_base(struct editing *editing)
 
 static int sign_and_put(struct editing *editing, struct definition *definition)
 {
-    struct buffer record = {0}, after = {0};
+    struct buffer after = {0};
     struct signer *signer = &editing->session->signer;
     int status = sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user);
     if (status != COMMAND_DONE)
         return status;
     job_change_follow(definition, &editing->base, sign_stamp(signer));
-    sign_definition(signer, definition, &record);
-    job_yaml_print(definition, job_view_short(editing->view->job), &after);
-    status = session_put(editing->session, &record);
+    sign_definition(signer, definition, session_add(editing->session));
+    job_yaml_print(definition, name_short_job(editing->view->job), &after);
+    status = session_put(editing->session);
     if (status == COMMAND_DONE) {
-        print_line("changed %s (version %llu)", job_view_short(editing->view->job),
+        print_line("changed %s (version %llu)", name_short_job(editing->view->job),
                    (unsigned long long)definition->version);
         diff_print(buffer_view(&editing->before), buffer_view(&after), stdout);
     }
@@ -126,7 +126,7 @@ static int take_back(struct editing *editing)
     // What does not run any more because of its signer is signed anew.
     if (editing->view->signed_.permission == PERMISSION_GRANTED &&
         job_change_is_none(&job->definition, &editing->view->signed_.definition)) {
-        print_line("unchanged %s", job_view_short(editing->view->job));
+        print_line("unchanged %s", name_short_job(editing->view->job));
         return COMMAND_DONE;
     }
     status = check_base(editing);
@@ -135,11 +135,12 @@ static int take_back(struct editing *editing)
     return status == COMMAND_DONE ? sign_and_put(editing, &job->definition) : status;
 }
 
-static int edit(struct session *session, struct job_view *view)
+static int edit(struct session *session)
 {
+    struct job_view *view = &session->view;
     struct editing editing = {.session = session, .view = view};
     job_view_base(&session->trust, view, &editing.base);
-    job_yaml_print(&view->signed_.definition, job_view_short(view->job), &editing.before);
+    job_yaml_print(&view->signed_.definition, name_short_job(view->job), &editing.before);
     int status = write_text(&editing);
     if (status == COMMAND_DONE)
         status = run_editor(&editing);
@@ -157,7 +158,7 @@ int commands_edit(const struct command_line *line)
     struct session session;
     int status = session_open_job(line, SCOPE_DEFINE, &session);
     if (status == COMMAND_DONE)
-        status = edit(&session, &session.view);
+        status = edit(&session);
     session_close(&session);
     return status;
 }

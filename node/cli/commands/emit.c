@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "crdt/scope.h"
+#include "node/cli/agent/option.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/job_set.h"
@@ -31,14 +32,11 @@ static int read_name(const struct command_line *line, struct event_record *event
 
 static int read_expiry(const struct command_line *line, uint64_t *ret_ms)
 {
-    const char *text = command_line_find(line, "expires");
-    struct trigger_error error;
-    *ret_ms = EXPIRES_MS_DEFAULT;
-    if (text && !duration_parse(text, ret_ms, &error))
-        return print_usage("--expires %s: %s", text, error.text);
-    if (*ret_ms == 0 || *ret_ms > LIMIT_EVENT_MS_MAX)
-        return print_usage("--expires %s: more than nothing and at most 24h", text);
-    return COMMAND_DONE;
+    int status = option_duration(line, "expires", ret_ms);
+    if (status == COMMAND_DONE && (*ret_ms == 0 || *ret_ms > LIMIT_EVENT_MS_MAX))
+        return print_usage("--expires %s: more than nothing and at most 24h",
+                           command_line_find(line, "expires"));
+    return status;
 }
 
 static int read_data(const struct command_line *line, struct buffer *data)
@@ -76,7 +74,6 @@ static void print_done(const struct command_line *line, const struct event_recor
 static int emit_signed(const struct command_line *line, struct event_record *event, uint64_t expires_ms)
 {
     struct session session = {0};
-    struct buffer record = {0};
     int status = session_open_signing(line, &session);
     if (status == COMMAND_DONE)
         status = sign_check(&session.signer, SCOPE_TRIGGER, event->namespace_name, NULL);
@@ -84,8 +81,8 @@ static int emit_signed(const struct command_line *line, struct event_record *eve
         clock_entropy(event->random, sizeof event->random);
         event->stamp = sign_stamp(&session.signer);
         event->expires_ms = stamp_wall_ms(event->stamp) + (int64_t)expires_ms;
-        struct record_id id = sign_event(&session.signer, event, &record);
-        status = session_put(&session, &record);
+        struct record_id id = sign_event(&session.signer, event, session_add(&session));
+        status = session_put(&session);
         if (status == COMMAND_DONE)
             print_done(line, event, &id);
     }
@@ -98,7 +95,7 @@ static int emit_signed(const struct command_line *line, struct event_record *eve
 static int emit_as_node(const struct command_line *line, const struct event_record *event,
                         uint64_t expires_ms)
 {
-    struct client client = {.socket = -1};
+    struct client client = {0};
     struct control_reply reply;
     char name[NAME_JOB_ROOM];
     name_join_job(event->namespace_name, event->name, name);
@@ -122,7 +119,7 @@ int commands_emit(const struct command_line *line)
 {
     struct event_record event = {0};
     struct buffer data = {0};
-    uint64_t expires_ms = 0;
+    uint64_t expires_ms = EXPIRES_MS_DEFAULT;
     int status = read_name(line, &event);
     if (status == COMMAND_DONE)
         status = read_expiry(line, &expires_ms);

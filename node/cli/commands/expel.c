@@ -26,7 +26,7 @@ struct job {
 struct expelling {
     const char *node;
     struct job *jobs; // owned: those that lived on the node
-    size_t count;
+    size_t count, capacity;
     bool is_expelled, is_purged;
 };
 
@@ -43,10 +43,8 @@ static int note(void *context, const struct job_view *view)
     struct expelling *expelling = context;
     bool is_pinned = strcmp(view->signed_.definition.node, expelling->node) == 0;
     struct job *job = find(expelling, view->job);
-    if (!job && !expelling->is_expelled && (is_pinned || strcmp(view->row->owner, expelling->node) == 0)) {
-        expelling->jobs = base_resize(expelling->jobs, expelling->count + 1, sizeof *expelling->jobs);
-        job = &expelling->jobs[expelling->count++];
-    }
+    if (!job && !expelling->is_expelled && (is_pinned || strcmp(view->row->owner, expelling->node) == 0))
+        job = APPEND(expelling->jobs, expelling->count, expelling->capacity);
     if (!job)
         return COMMAND_DONE;
     *job = (struct job){.is_pinned = is_pinned, .is_stuck = strstr(view->row->problem, "no eligible node")};
@@ -80,7 +78,7 @@ static void print_document(const struct expelling *expelling)
 {
     json_t *jobs = json_array();
     for (size_t i = 0; i < expelling->count; i++)
-        json_array_append_new(jobs, json_pack("{s:s, s:o}", "job", job_view_short(expelling->jobs[i].name),
+        json_array_append_new(jobs, json_pack("{s:s, s:o}", "job", name_short_job(expelling->jobs[i].name),
                                               "owner", document_text_or_null(expelling->jobs[i].owner)));
     document_print(json_pack("{s:s, s:o}", "expelled", expelling->node, "jobs", jobs));
 }
@@ -95,9 +93,9 @@ static void print_screen(const struct expelling *expelling)
         const struct job *job = &expelling->jobs[i];
         pinned += job->is_pinned && !job->owner[0];
         if (job->owner[0])
-            print_line("%s moved to %s", job_view_short(job->name), job->owner);
+            print_line("%s moved to %s", name_short_job(job->name), job->owner);
         else
-            print_line("%s has no node to run on now", job_view_short(job->name));
+            print_line("%s has no node to run on now", name_short_job(job->name));
     }
     if (pinned)
         print_notice("jobs pinned to %s wait for a machine of that name: `katydid invite --replace %s` lets "
@@ -105,11 +103,10 @@ static void print_screen(const struct expelling *expelling)
                      expelling->node, expelling->node);
 }
 
-static int expel(const struct command_line *line, struct session *session, struct directory *directory)
+static int expel(const struct command_line *line, struct session *session)
 {
     const struct directory_node *node;
-    struct buffer envelope = {0};
-    int status = nodes_find(session, directory, command_line_argument(line, 0), &node);
+    int status = nodes_find(session, command_line_argument(line, 0), &node);
     if (status != COMMAND_DONE)
         return status;
     bool is_purged = command_line_has(line, "purge");
@@ -122,13 +119,13 @@ static int expel(const struct command_line *line, struct session *session, struc
     struct expelling expelling = {.node = node->name, .is_purged = is_purged};
     status = nodes_check_scope(session, &node->labels);
     if (status == COMMAND_DONE && is_purged)
-        status = nodes_check_unique(directory, command_line_argument(line, 0), node);
+        status = nodes_check_unique(&session->directory, command_line_argument(line, 0), node);
     if (status == COMMAND_DONE)
         status = job_view_each(&session->client, &session->trust, note, &expelling);
     if (status == COMMAND_DONE)
-        status = nodes_expel(session, directory, node, is_purged, &envelope);
+        status = nodes_expel(session, node, is_purged, session_add(session));
     if (status == COMMAND_DONE)
-        status = session_put(session, &envelope);
+        status = session_put(session);
     expelling.is_expelled = true;
     if (status == COMMAND_DONE)
         status = wait_for_owners(session, &expelling);
@@ -142,14 +139,10 @@ static int expel(const struct command_line *line, struct session *session, struc
 
 int commands_expel(const struct command_line *line)
 {
-    struct session session = {.client = {.socket = -1}};
-    struct directory directory = {0};
-    int status = session_open_signing(line, &session);
+    struct session session;
+    int status = nodes_open(line, &session);
     if (status == COMMAND_DONE)
-        status = nodes_open(&session, &directory);
-    if (status == COMMAND_DONE)
-        status = expel(line, &session, &directory);
-    directory_deinit(&directory);
+        status = expel(line, &session);
     session_close(&session);
     return status;
 }

@@ -42,11 +42,10 @@ static int take_file(struct crontab_import *import, struct crontab_import_source
 // The word for how often the programs of /etc/cron.daily and its like run; NULL: no such folder.
 static const char *part_expression(const char *directory)
 {
-    static const char *const WORDS[] = {"hourly", "daily", "weekly", "monthly", "yearly"};
     static const char *const EXPRESSIONS[] = {"@hourly", "@daily", "@weekly", "@monthly", "@yearly"};
     const char *dot = strrchr(directory, '.');
-    for (size_t i = 0; dot && i < COUNT_OF(WORDS); i++)
-        if (strcmp(dot + 1, WORDS[i]) == 0)
+    for (size_t i = 0; dot && i < COUNT_OF(EXPRESSIONS); i++)
+        if (strcmp(dot + 1, EXPRESSIONS[i] + 1) == 0)
             return EXPRESSIONS[i];
     return NULL;
 }
@@ -57,22 +56,25 @@ static int is_listed(const struct dirent *entry)
            strcmp(entry->d_name, ".placeholder") != 0;
 }
 
+// Why cron passes it over; NULL: it does not.
+static const char *why_ignored(const char *path, const char *name, bool is_program)
+{
+    struct stat status;
+    if (!run_parts_is_name(name))
+        return "cron ignores files with such names";
+    if (stat(path, &status) != 0 || !S_ISREG(status.st_mode))
+        return "it is no file";
+    return is_program && access(path, X_OK) != 0 ? "it may not be executed, so run-parts does not run it"
+                                                 : NULL;
+}
+
 // One entry of a folder of crontabs, or with `expression` of a folder of programs.
 static int take_entry(struct crontab_import *import, struct crontab_import_source *source, const char *path,
                       const char *expression)
 {
-    const char *name = strrchr(path, '/') + 1;
-    struct stat status;
-    if (!run_parts_is_name(name)) {
-        crontab_import_leave(import, path, "cron ignores files with such names");
-        return COMMAND_DONE;
-    }
-    if (stat(path, &status) != 0 || !S_ISREG(status.st_mode)) {
-        crontab_import_leave(import, path, "it is no file");
-        return COMMAND_DONE;
-    }
-    if (expression && access(path, X_OK) != 0) {
-        crontab_import_leave(import, path, "it may not be executed, so run-parts does not run it");
+    const char *name = strrchr(path, '/') + 1, *why = why_ignored(path, name, expression != NULL);
+    if (why) {
+        crontab_import_leave(import, path, why);
         return COMMAND_DONE;
     }
     source->name_hint = expression ? NULL : name;
@@ -213,7 +215,7 @@ static void find_own_name(const struct command_line *line, char ret_name[NAME_RO
 int commands_import(const struct command_line *line)
 {
     struct crontab_import import = {0};
-    struct zone_file zone;
+    const struct zone_file zone = zone_file_local();
     char node[NAME_ROOM];
     bool is_anywhere = command_line_has(line, "anywhere"), is_here = !command_line_has(line, "node");
     if (strcmp(command_line_argument(line, 0), "crontab") != 0)
@@ -222,7 +224,6 @@ int commands_import(const struct command_line *line)
         return print_usage("--node and --anywhere together; choose one");
     find_own_name(line, node);
     int status = option_name(line, "node", node);
-    zone_file_open_local(&zone);
     struct crontab_import_source source = {
         .node = is_anywhere ? NULL : node, .zone = zone.name, .checks_users = is_here && !is_anywhere};
     if (status == COMMAND_DONE)

@@ -144,21 +144,16 @@ static void make_all(struct making *making)
 
 // ---- to disk ----
 
-static int save_person(struct making *making)
+static int save_person(const struct making *making)
 {
-    char *root = keystore_path(making->keys, KEYSTORE_ROOT_FILE);
-    char *spare = keystore_path(making->keys, KEYSTORE_SPARE_FILE);
-    char *operator_ = keystore_path(making->keys, KEYSTORE_OPERATOR_FILE);
+    static const char *const FILES[] = {KEYSTORE_ROOT_FILE, KEYSTORE_SPARE_FILE, KEYSTORE_OPERATOR_FILE};
+    const struct keystore_key *keys[] = {&making->root, &making->spare, &making->operator_};
     int status = keystore_create(making->keys);
-    if (status == COMMAND_DONE)
-        status = keystore_save(root, &making->root, making->passphrase);
-    if (status == COMMAND_DONE)
-        status = keystore_save(spare, &making->spare, making->passphrase);
-    if (status == COMMAND_DONE)
-        status = keystore_save(operator_, &making->operator_, making->passphrase);
-    free(root);
-    free(spare);
-    free(operator_);
+    for (size_t i = 0; status == COMMAND_DONE && i < COUNT_OF(FILES); i++) {
+        char *path = keystore_path(making->keys, FILES[i]);
+        status = keystore_save(path, keys[i], making->passphrase);
+        free(path);
+    }
     return status;
 }
 

@@ -29,45 +29,26 @@ struct inviting {
     struct invite invite;
     struct token token;
     struct secret_key token_secret;
-    struct directory directory; // the nodes of the fleet
-    struct buffer expels;       // --replace: the envelope that ends the old machine's key
+    struct buffer expels; // --replace: the envelope that ends the old machine's key
 };
 
 // ---- what was asked for ----
 
-static int read_uses(const struct command_line *line, uint32_t *ret_uses)
-{
-    const char *text = command_line_find(line, "uses");
-    uint32_t uses = 1;
-    if (text && !command_line_parse_count(text, LIMIT_MEMBER_COUNT_MAX, &uses))
-        return print_usage("--uses %s: a number from 1 to %d belongs there", text, LIMIT_MEMBER_COUNT_MAX);
-    *ret_uses = uses;
-    return COMMAND_DONE;
-}
-
-static int read_expires(const struct command_line *line, int64_t *ret_expires_ms)
-{
-    const char *text = command_line_find(line, "expires");
-    uint64_t duration_ms = EXPIRES_MS_DEFAULT;
-    struct trigger_error error;
-    if (text && !duration_parse(text, &duration_ms, &error))
-        return print_usage("--expires %s: %s", text, error.text);
-    if (duration_ms == 0)
-        return print_usage("--expires 0s: such a token could never be used");
-    *ret_expires_ms = clock_wall_ms() + (int64_t)duration_ms;
-    return COMMAND_DONE;
-}
-
 static int read_options(const struct command_line *line, struct inviting *inviting)
 {
     struct invite *invite = &inviting->invite;
-    invite->name_pattern = "*";
-    invite->made_ms = clock_wall_ms();
+    const char *uses = command_line_find(line, "uses");
+    uint64_t duration_ms = EXPIRES_MS_DEFAULT;
+    *invite = (struct invite){.name_pattern = "*", .made_ms = clock_wall_ms(), .uses = 1};
     int status = option_labels(line, &inviting->arena, &invite->labels);
+    if (status == COMMAND_DONE && uses &&
+        !command_line_parse_count(uses, LIMIT_MEMBER_COUNT_MAX, &invite->uses))
+        return print_usage("--uses %s: a number from 1 to %d belongs there", uses, LIMIT_MEMBER_COUNT_MAX);
     if (status == COMMAND_DONE)
-        status = read_uses(line, &invite->uses);
-    if (status == COMMAND_DONE)
-        status = read_expires(line, &invite->expires_ms);
+        status = option_duration(line, "expires", &duration_ms);
+    if (status == COMMAND_DONE && duration_ms == 0)
+        return print_usage("--expires 0s: such a token could never be used");
+    invite->expires_ms = clock_wall_ms() + (int64_t)duration_ms;
     return status;
 }
 
@@ -76,7 +57,8 @@ static int read_options(const struct command_line *line, struct inviting *inviti
 // The pin says which node lives here, and the directory, from signed records, what its key is.
 static int take_key(struct inviting *inviting)
 {
-    const struct directory_node *self = directory_find(&inviting->directory, &inviting->invite.redeemer);
+    const struct directory_node *self =
+        directory_find(&inviting->session.directory, &inviting->invite.redeemer);
     if (!self || !self->has_keys || self->is_revoked)
         return print_failure("the agent does not show that its node belongs to the fleet%s",
                              self && self->is_revoked ? ": it was expelled" : "; do not trust it");
@@ -91,7 +73,7 @@ static int replace(const struct command_line *line, struct inviting *inviting)
     const struct directory_node *node;
     if (!name)
         return COMMAND_DONE;
-    int status = nodes_find(&inviting->session, &inviting->directory, name, &node);
+    int status = nodes_find(&inviting->session, name, &node);
     if (status != COMMAND_DONE)
         return status;
     if (node_id_equal(&node->id, &inviting->invite.redeemer))
@@ -101,7 +83,7 @@ static int replace(const struct command_line *line, struct inviting *inviting)
     if (!inviting->invite.labels.count)
         inviting->invite.labels = node->labels;
     if (!node->is_revoked)
-        status = nodes_expel(&inviting->session, &inviting->directory, node, false, &inviting->expels);
+        status = nodes_expel(&inviting->session, node, false, &inviting->expels);
     inviting->invite.expels = buffer_view(&inviting->expels);
     return status;
 }
@@ -138,16 +120,21 @@ static int take_addresses(struct inviting *inviting)
 
 // ---- the token ----
 
+static void sign_invite(struct session *session, struct invite *invite)
+{
+    struct buffer body = {0};
+    invite->authority_number = session->signer.authority_number;
+    invite_encode(invite, &body);
+    envelope_sign(&session->signer.key, ENVELOPE_INVITE, buffer_view(&body), session_add(session));
+    buffer_deinit(&body);
+}
+
 static int put_invite(struct inviting *inviting)
 {
-    struct buffer body = {0}, envelope = {0};
     clock_entropy(inviting->token.seed, sizeof inviting->token.seed);
     envelope_keypair(inviting->token.seed, &inviting->invite.token_key, &inviting->token_secret);
-    inviting->invite.authority_number = inviting->session.signer.authority_number;
-    invite_encode(&inviting->invite, &body);
-    envelope_sign(&inviting->session.signer.key, ENVELOPE_INVITE, buffer_view(&body), &envelope);
-    buffer_deinit(&body);
-    return session_put(&inviting->session, &envelope);
+    sign_invite(&inviting->session, &inviting->invite);
+    return session_put(&inviting->session);
 }
 
 static void print_token(const struct command_line *line, const struct inviting *inviting)
@@ -173,9 +160,7 @@ static void print_token(const struct command_line *line, const struct inviting *
 
 static int invite(const struct command_line *line, struct inviting *inviting)
 {
-    int status = session_open_signing(line, &inviting->session);
-    if (status == COMMAND_DONE)
-        status = nodes_open(&inviting->session, &inviting->directory);
+    int status = nodes_open(line, &inviting->session);
     if (status != COMMAND_DONE)
         return status;
     struct authority_log_head head = authority_log_get_head(&inviting->session.trust.log);
@@ -205,8 +190,6 @@ struct opening {
     struct grid grid;
     struct zone_file zone;
     json_t *documents;
-    struct buffer *withdrawals; // owned
-    size_t count, capacity;
 };
 
 static void add_labels(const struct labels *labels, struct buffer *out)
@@ -238,18 +221,11 @@ static void show_invite(struct opening *opening, const char *by, const struct in
 
 // A token is taken back by an invite for the same token key that lets nobody in. The node that would have
 // opened the door sees it and keeps it shut; who came in before stays.
-static void withdraw(struct opening *opening, struct invite invite)
+static void withdraw(struct session *session, struct invite *invite)
 {
-    const struct signer *signer = &opening->session.signer;
-    struct buffer body = {0};
-    GROW(opening->withdrawals, opening->count + 1, opening->capacity);
-    opening->withdrawals[opening->count] = (struct buffer){0};
-    invite.uses = 0;
-    invite.expels = (struct bytes){0};
-    invite.authority_number = signer->authority_number;
-    invite_encode(&invite, &body);
-    envelope_sign(&signer->key, ENVELOPE_INVITE, buffer_view(&body), &opening->withdrawals[opening->count++]);
-    buffer_deinit(&body);
+    invite->uses = 0;
+    invite->expels = (struct bytes){0};
+    sign_invite(session, invite);
 }
 
 static int take_invite(struct opening *opening, struct bytes record)
@@ -265,20 +241,10 @@ static int take_invite(struct opening *opening, struct bytes record)
             authority_log_find_operator(&opening->session.trust.log, &envelope.signer);
         show_invite(opening, by ? by->name : "?", &invite);
         if (opening->revokes)
-            withdraw(opening, invite);
+            withdraw(&opening->session, &invite);
     }
     arena_deinit(&arena);
     return outcome ? print_failure("the agent shows an invite that cannot be read") : COMMAND_DONE;
-}
-
-static int put(struct opening *opening)
-{
-    struct bytes *views = base_alloc(opening->count + 1, sizeof *views);
-    for (size_t i = 0; i < opening->count; i++)
-        views[i] = buffer_view(&opening->withdrawals[i]);
-    int status = sign_put(&opening->session.client, views, opening->count);
-    free(views);
-    return status;
 }
 
 static int take_invites(const struct command_line *line, struct opening *opening)
@@ -297,7 +263,7 @@ static int take_invites(const struct command_line *line, struct opening *opening
             status = take_invite(opening, reply.is.record);
     int end = client_end(client);
     status = status == COMMAND_DONE ? end : status;
-    return status == COMMAND_DONE ? put(opening) : status;
+    return status == COMMAND_DONE ? session_put(&opening->session) : status;
 }
 
 static void print_invites(const struct command_line *line, struct opening *opening)
@@ -321,17 +287,12 @@ static void print_invites(const struct command_line *line, struct opening *openi
 static int invite_open(const struct command_line *line)
 {
     static const char *const HEADINGS[] = {"BY", "USES", "LABELS", "EXPIRES"};
-    struct opening opening = {.session = {.client = {.socket = -1}},
-                              .revokes = command_line_has(line, "revoke"),
-                              .documents = json_array()};
+    struct opening opening = {
+        .revokes = command_line_has(line, "revoke"), .documents = json_array(), .zone = zone_file_local()};
     grid_init(&opening.grid, HEADINGS, COUNT_OF(HEADINGS));
-    zone_file_open_local(&opening.zone);
     int status = take_invites(line, &opening);
     if (status == COMMAND_DONE)
         print_invites(line, &opening);
-    for (size_t i = 0; i < opening.count; i++)
-        buffer_deinit(&opening.withdrawals[i]);
-    free(opening.withdrawals);
     json_decref(opening.documents);
     grid_deinit(&opening.grid);
     session_close(&opening.session);
@@ -340,7 +301,7 @@ static int invite_open(const struct command_line *line)
 
 int commands_invite(const struct command_line *line)
 {
-    struct inviting inviting = {.session = {.client = {.socket = -1}}};
+    struct inviting inviting = {0};
     if (command_line_has(line, "list") || command_line_has(line, "revoke"))
         return invite_open(line);
     if (command_line_has(line, "replace") && command_line_has(line, "uses"))
@@ -349,7 +310,6 @@ int commands_invite(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = invite(line, &inviting);
     session_close(&inviting.session);
-    directory_deinit(&inviting.directory);
     buffer_deinit(&inviting.expels);
     arena_deinit(&inviting.arena);
     sodium_memzero(&inviting, sizeof inviting);

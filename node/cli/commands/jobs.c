@@ -18,7 +18,6 @@ struct list {
     struct zone_file zone;
     json_t *documents;
     bool is_json;
-    size_t count;
 };
 
 static struct print_text describe_next(const struct control_job *row, const struct zone *zone, int64_t now_ms)
@@ -52,7 +51,7 @@ static void add_row(struct list *list, const struct job_view *view)
     int64_t now_ms = clock_wall_ms();
     job_view_when(&view->signed_.definition, &list->zone, now_ms, &when);
     job_view_where(&view->signed_.definition, &where);
-    grid_add(&list->grid, job_view_short(view->job));
+    grid_add(&list->grid, name_short_job(view->job));
     grid_add(&list->grid, (const char *)when.data);
     grid_add(&list->grid, (const char *)where.data);
     grid_add(&list->grid, view->row->owner[0] ? view->row->owner : "-");
@@ -67,7 +66,6 @@ static void add_row(struct list *list, const struct job_view *view)
 static int take_row(void *context, const struct job_view *view)
 {
     struct list *list = context;
-    list->count++;
     if (list->is_json)
         json_array_append_new(list->documents, job_view_document(view));
     else
@@ -79,15 +77,15 @@ int commands_jobs(const struct command_line *line)
 {
     static const char *const HEADINGS[] = {"NAME", "WHEN", "WHERE", "OWNER", "NEXT", "LAST", ""};
     struct session session;
-    struct list list = {.documents = json_array(), .is_json = command_line_has(line, "json")};
+    struct list list = {
+        .zone = zone_file_local(), .documents = json_array(), .is_json = command_line_has(line, "json")};
     grid_init(&list.grid, HEADINGS, COUNT_OF(HEADINGS));
-    zone_file_open_local(&list.zone);
     int status = session_open(line, &session);
     if (status == COMMAND_DONE)
         status = job_view_each(&session.client, &session.trust, take_row, &list);
     if (list.is_json && (status == COMMAND_DONE || status == COMMAND_PARTIAL))
         document_print(json_incref(list.documents));
-    else if (list.count)
+    else if (grid_row_count(&list.grid))
         grid_print(&list.grid, stdout);
     else if (status == COMMAND_DONE)
         print_notice("no jobs yet; `katydid help add` shows how to make one");
@@ -132,7 +130,23 @@ static void print_signature(const struct shown *shown)
                definition->permission ? permission_text(definition->permission) : "");
 }
 
-static int print_pauses(const struct shown *shown)
+static void print_pause(const struct shown *shown, const char *by, const struct pause *pause)
+{
+    print_line("paused    by %s, %s%s%s%s%s", by, time_of(shown, stamp_wall_ms(pause->stamp)).text,
+               pause->until_ms ? " until " : "", pause->until_ms ? time_of(shown, pause->until_ms).text : "",
+               pause->note ? ": " : "", pause->note ? pause->note : "");
+}
+
+static json_t *pause_document(const struct trust_pause *signed_)
+{
+    const struct pause *pause = &signed_->pause;
+    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "id", document_hex(&signed_->id, sizeof signed_->id), "by",
+                     document_text(signed_->signer), "at", document_time(stamp_wall_ms(pause->stamp)),
+                     "until", document_time(pause->until_ms), "note", document_text_or_null(pause->note));
+}
+
+// Into `list`; NULL: they are printed.
+static int show_pauses(const struct shown *shown, json_t *list)
 {
     const struct control_job *row = shown->view->row;
     for (size_t i = 0; i < row->pause_count; i++) {
@@ -140,17 +154,37 @@ static int print_pauses(const struct shown *shown)
         int status = trust_open_pause(shown->trust, shown->view->job, row->pauses[i], &pause);
         if (status != COMMAND_DONE)
             return status;
-        const struct pause *said = &pause.pause;
-        print_line("paused    by %s, %s%s%s%s%s", pause.signer,
-                   time_of(shown, stamp_wall_ms(said->stamp)).text, said->until_ms ? " until " : "",
-                   said->until_ms ? time_of(shown, said->until_ms).text : "", said->note ? ": " : "",
-                   said->note ? said->note : "");
+        if (list)
+            json_array_append_new(list, pause_document(&pause));
+        else
+            print_pause(shown, pause.signer, &pause.pause);
         trust_close_pause(&pause);
     }
     return COMMAND_DONE;
 }
 
-static int print_conflicts(const struct shown *shown)
+static void print_conflict(const struct shown *shown, const struct trust_definition *other)
+{
+    print_line("conflict  %s wrote another version %llu (%s), which is not the one that runs:", other->signer,
+               (unsigned long long)other->definition.version,
+               time_of(shown, stamp_wall_ms(other->definition.stamp)).text);
+    print_definition(&other->definition, name_short_job(shown->view->job));
+}
+
+static json_t *definition_document(const struct trust_definition *signed_, const char *name)
+{
+    struct buffer yaml = {0};
+    job_yaml_print(&signed_->definition, name, &yaml);
+    json_t *object = json_pack(
+        "{s:o, s:o, s:o, s:o, s:o}", "record", document_hex(&signed_->id, sizeof signed_->id), "version",
+        document_number(signed_->definition.version), "by", document_text(signed_->signer), "at",
+        document_time(stamp_wall_ms(signed_->definition.stamp)), "yaml", document_bytes(buffer_view(&yaml)));
+    buffer_deinit(&yaml);
+    return object;
+}
+
+// Into `list`; NULL: they are printed.
+static int show_conflicts(const struct shown *shown, json_t *list)
 {
     const struct control_job *row = shown->view->row;
     for (size_t i = 0; i < row->conflict_count; i++) {
@@ -158,10 +192,10 @@ static int print_conflicts(const struct shown *shown)
         int status = trust_open_definition(shown->trust, shown->view->job, row->conflicts[i], &other);
         if (status != COMMAND_DONE)
             return status;
-        print_line("conflict  %s wrote another version %llu (%s), which is not the one that runs:",
-                   other.signer, (unsigned long long)other.definition.version,
-                   time_of(shown, stamp_wall_ms(other.definition.stamp)).text);
-        print_definition(&other.definition, job_view_short(shown->view->job));
+        if (list)
+            json_array_append_new(list, definition_document(&other, name_short_job(shown->view->job)));
+        else
+            print_conflict(shown, &other);
         trust_close_definition(&other);
     }
     return COMMAND_DONE;
@@ -181,7 +215,7 @@ static void print_owners(const struct control_job *row)
 static int print_job(const struct shown *shown)
 {
     const struct control_job *row = shown->view->row;
-    print_definition(&shown->view->signed_.definition, job_view_short(shown->view->job));
+    print_definition(&shown->view->signed_.definition, name_short_job(shown->view->job));
     printf("\n");
     print_owners(row);
     print_line("next      %s", describe_next(row, shown->zone.zone, shown->now_ms).text);
@@ -191,52 +225,8 @@ static int print_job(const struct shown *shown)
     print_signature(shown);
     if (row->problem[0])
         print_line("problem   %s", row->problem);
-    int status = print_pauses(shown);
-    return status == COMMAND_DONE ? print_conflicts(shown) : status;
-}
-
-static int add_pause_documents(const struct shown *shown, json_t *list)
-{
-    for (size_t i = 0; i < shown->view->row->pause_count; i++) {
-        struct trust_pause pause;
-        int status = trust_open_pause(shown->trust, shown->view->job, shown->view->row->pauses[i], &pause);
-        if (status != COMMAND_DONE)
-            return status;
-        json_array_append_new(list, json_pack("{s:o, s:o, s:o, s:o, s:o}", "id",
-                                              document_hex(&pause.id, sizeof pause.id), "by",
-                                              document_text(pause.signer), "at",
-                                              document_time(stamp_wall_ms(pause.pause.stamp)), "until",
-                                              document_time(pause.pause.until_ms), "note",
-                                              document_text_or_null(pause.pause.note)));
-        trust_close_pause(&pause);
-    }
-    return COMMAND_DONE;
-}
-
-static json_t *definition_document(const struct trust_definition *signed_, const char *name)
-{
-    struct buffer yaml = {0};
-    job_yaml_print(&signed_->definition, name, &yaml);
-    json_t *object = json_pack(
-        "{s:o, s:o, s:o, s:o, s:o}", "record", document_hex(&signed_->id, sizeof signed_->id), "version",
-        document_number(signed_->definition.version), "by", document_text(signed_->signer), "at",
-        document_time(stamp_wall_ms(signed_->definition.stamp)), "yaml", document_bytes(buffer_view(&yaml)));
-    buffer_deinit(&yaml);
-    return object;
-}
-
-static int add_conflict_documents(const struct shown *shown, json_t *list)
-{
-    for (size_t i = 0; i < shown->view->row->conflict_count; i++) {
-        struct trust_definition other;
-        int status =
-            trust_open_definition(shown->trust, shown->view->job, shown->view->row->conflicts[i], &other);
-        if (status != COMMAND_DONE)
-            return status;
-        json_array_append_new(list, definition_document(&other, job_view_short(shown->view->job)));
-        trust_close_definition(&other);
-    }
-    return COMMAND_DONE;
+    int status = show_pauses(shown, NULL);
+    return status == COMMAND_DONE ? show_conflicts(shown, NULL) : status;
 }
 
 static int print_document(const struct shown *shown)
@@ -245,12 +235,12 @@ static int print_document(const struct shown *shown)
     json_t *object = job_view_document(shown->view), *pauses = json_array(), *conflicts = json_array();
     json_object_set_new(object, "keepers", document_texts(row->keepers, row->keeper_count));
     json_object_set_new(object, "definition",
-                        definition_document(&shown->view->signed_, job_view_short(shown->view->job)));
+                        definition_document(&shown->view->signed_, name_short_job(shown->view->job)));
     json_object_set_new(object, "pauses", pauses);
     json_object_set_new(object, "conflicts", conflicts);
-    int status = add_pause_documents(shown, pauses);
+    int status = show_pauses(shown, pauses);
     if (status == COMMAND_DONE)
-        status = add_conflict_documents(shown, conflicts);
+        status = show_conflicts(shown, conflicts);
     if (status == COMMAND_DONE)
         document_print(json_incref(object));
     json_decref(object);
@@ -262,8 +252,10 @@ int commands_show(const struct command_line *line)
     struct session session;
     int status = session_open_job(line, NULL, &session);
     if (status == COMMAND_DONE) {
-        struct shown shown = {.trust = &session.trust, .view = &session.view, .now_ms = clock_wall_ms()};
-        zone_file_open_local(&shown.zone);
+        struct shown shown = {.trust = &session.trust,
+                              .view = &session.view,
+                              .zone = zone_file_local(),
+                              .now_ms = clock_wall_ms()};
         status = command_line_has(line, "json") ? print_document(&shown) : print_job(&shown);
     }
     session_close(&session);
@@ -272,32 +264,23 @@ int commands_show(const struct command_line *line)
 
 // ---- export: the table as YAML that `apply` would find unchanged ----
 
-struct exported {
-    struct buffer yaml;
-    size_t count;
-};
-
-static int add_job(void *context, const struct job_view *view)
+static int add_job(void *yaml, const struct job_view *view)
 {
-    struct exported *exported = context;
-    job_yaml_print(&view->signed_.definition, job_view_short(view->job), &exported->yaml);
-    exported->count++;
+    job_yaml_print(&view->signed_.definition, name_short_job(view->job), yaml);
     return COMMAND_DONE;
 }
 
 int commands_export(const struct command_line *line)
 {
     struct session session;
-    struct exported exported = {0};
+    struct buffer yaml = {0};
     int status = session_open(line, &session);
     if (status == COMMAND_DONE)
-        status = job_view_each(&session.client, &session.trust, add_job, &exported);
-    if (status == COMMAND_DONE) {
-        const struct buffer *yaml = &exported.yaml;
-        printf("katydid: 1\njobs:%s\n", exported.count ? "" : " {}");
-        fwrite(yaml->size ? yaml->data : (const uint8_t *)"", 1, yaml->size, stdout);
-    }
-    buffer_deinit(&exported.yaml);
+        status = job_view_each(&session.client, &session.trust, add_job, &yaml);
+    if (status == COMMAND_DONE)
+        printf("katydid: 1\njobs:%s\n%.*s", yaml.size ? "" : " {}", (int)yaml.size,
+               yaml.size ? (const char *)yaml.data : "");
+    buffer_deinit(&yaml);
     session_close(&session);
     return status;
 }

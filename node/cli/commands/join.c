@@ -14,9 +14,9 @@
 #include "node/cli/agent/client.h"
 #include "node/cli/agent/joiner.h"
 #include "node/cli/agent/newcomer.h"
+#include "node/cli/agent/nodes.h"
 #include "node/cli/agent/option.h"
 #include "node/cli/agent/place.h"
-#include "node/cli/agent/roster.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/leave.h"
 #include "node/cli/output/document.h"
@@ -243,12 +243,19 @@ static int check(struct joining *joining)
 
 // ---- to disk ----
 
-static void add_views(struct roster *views, const struct directory *directory, struct record_queue *queue)
+// What proves to the runner that this node belongs to the fleet. free() it.
+static struct bytes *prove_self(struct newcomer *newcomer, size_t *ret_count)
 {
+    struct record_queue queue = {0};
     struct record_id id;
-    while (record_queue_take(queue, &id))
-        roster_add(views, directory_record_bytes(directory_find_record(directory, &id)));
-    record_queue_deinit(queue);
+    struct bytes *views = NULL;
+    size_t capacity = 0;
+    directory_prove(&newcomer->directory, &newcomer->self->id, &queue);
+    while (record_queue_take(&queue, &id))
+        *APPEND(views, *ret_count, capacity) =
+            directory_record_bytes(directory_find_record(&newcomer->directory, &id));
+    record_queue_deinit(&queue);
+    return views;
 }
 
 // All that was proved, for the network process: it finds the others by their alive records.
@@ -283,14 +290,13 @@ static void add_seeds(const struct token *token, struct buffer *out)
 static int save(struct joining *joining)
 {
     struct newcomer *newcomer = &joining->newcomer;
-    struct record_queue queue = {0};
-    struct roster authority = {0}, node = {0};
+    size_t node_count = 0;
+    struct bytes *node = prove_self(newcomer, &node_count);
+    struct bytes *authority = base_alloc(newcomer->log.entry_count + 1, sizeof *authority);
     struct birth_records records = {0};
     struct buffer seeds = {0};
     for (size_t i = 0; i < newcomer->log.entry_count; i++)
-        roster_add(&authority, buffer_view(&newcomer->log.entries[i]->envelope));
-    directory_prove(&newcomer->directory, &newcomer->self->id, &queue);
-    add_views(&node, &newcomer->directory, &queue);
+        authority[i] = buffer_view(&newcomer->log.entries[i]->envelope);
     pack(joining, &records);
     add_seeds(&joining->token, &seeds);
     struct birth birth = {.keys = &joining->keys,
@@ -298,14 +304,14 @@ static int save(struct joining *joining)
                           .seeds = buffer_view(&seeds),
                           .runner = {.pin = {.fleet = joining->token.fleet, .node_key = newcomer->self->key},
                                      .genesis = buffer_view(&newcomer->log.genesis_envelope),
-                                     .authority = authority.records,
-                                     .authority_count = authority.count,
-                                     .node = node.records,
-                                     .node_count = node.count}};
+                                     .authority = authority,
+                                     .authority_count = newcomer->log.entry_count,
+                                     .node = node,
+                                     .node_count = node_count}};
     snprintf(birth.runner.pin.node_name, NAME_ROOM, "%s", newcomer->self->name);
     int status = birth_save(&joining->dir, &birth);
-    roster_deinit(&authority);
-    roster_deinit(&node);
+    free(authority);
+    free(node);
     birth_records_deinit(&records);
     buffer_deinit(&seeds);
     return status;
@@ -364,11 +370,11 @@ static int join(const struct command_line *line, struct joining *joining)
 }
 
 // A copy has the host name of its original as a rule, and that goes on under it.
-static void name_copy(const struct command_line *line, char name[NAME_ROOM])
+static void name_copy(const struct command_line *line, const char *path, char name[NAME_ROOM])
 {
     char taken[NAME_ROOM];
     uint8_t chance[2];
-    if (!leave_is_copy(line, taken) || strcmp(taken, name) != 0)
+    if (!leave_is_copy(line, path, taken) || strcmp(taken, name) != 0)
         return;
     clock_entropy(chance, sizeof chance);
     snprintf(name, NAME_ROOM, "%.*s-%.4s", (int)(NAME_ROOM - sizeof "-0000"), taken,
@@ -395,13 +401,12 @@ int commands_join(const struct command_line *line)
         status = read_token(line, &joining.token);
     if (status == COMMAND_DONE)
         status = take_places(line, &joining.token);
-    char *former = NULL;
+    char *path = place_dir(line), *former = NULL;
     if (status == COMMAND_DONE && command_line_has(line, "anew") && !joining.is_chosen)
-        name_copy(line, joining.name);
+        name_copy(line, path, joining.name);
     if (status == COMMAND_DONE && command_line_has(line, "anew"))
-        status = leave_make_room(line, &former);
+        status = leave_make_room(line, path, &former);
     if (status == COMMAND_DONE) {
-        char *path = place_dir(line);
         status = agent_dir_create(&joining.dir, path) ? print_failure("%s", joining.dir.why)
                                                       : join(line, &joining);
         agent_dir_close(&joining.dir);
@@ -409,8 +414,8 @@ int commands_join(const struct command_line *line)
             leave_settle(path, former, status == COMMAND_DONE);
         else if (status != COMMAND_DONE && command_line_has(line, "anew"))
             print_notice("this machine is in no fleet now; `katydid join` lets it in, once that is mended");
-        free(path);
     }
+    free(path);
     free(former);
     forget(&joining);
     return status;
@@ -440,7 +445,7 @@ static int rejoin(const struct command_line *line, struct client *client, const 
 
 int commands_rejoin(const struct command_line *line)
 {
-    struct client client = {.socket = -1};
+    struct client client = {0};
     struct lookup host;
     int status = option_find_host("rejoin", command_line_argument(line, 0), OPTION_PORT_DEFAULT, &host);
     if (status == COMMAND_DONE)

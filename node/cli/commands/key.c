@@ -89,10 +89,9 @@ static int list(const struct command_line *line)
     static const char *const HEADINGS[] = {"OPERATOR", "ID", "STATE", "UNTIL", "MAY"};
     struct session session;
     struct grid grid;
-    struct zone_file zone;
+    const struct zone_file zone = zone_file_local();
     json_t *documents = json_array();
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
-    zone_file_open_local(&zone);
     int status = session_open(line, &session);
     for (size_t i = 0; status == COMMAND_DONE && i < session.trust.log.operator_count; i++) {
         add_operator(&grid, &zone, &session.trust.log.operators[i]);

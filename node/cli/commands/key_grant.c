@@ -258,22 +258,9 @@ static int check_actions(const struct words *actions)
 static int read_expires(const struct command_line *line, int64_t *ret_ms)
 {
     const char *text = command_line_find(line, "expires");
-    struct zone_file zone;
-    struct typed_time time = {0};
-    if (!text)
-        return COMMAND_DONE;
-    if (strcmp(text, "never") == 0) {
-        *ret_ms = 0;
-        return COMMAND_DONE;
-    }
-    zone_file_open_local(&zone);
-    struct typed_time_context context = {zone.zone, clock_wall_ms(), TYPED_TIME_FUTURE};
-    int status = option_time(line, "expires", &context, &time);
-    if (status != COMMAND_DONE)
-        return status;
-    if (time.ms <= context.now_ms)
-        return print_usage("--expires %s: that time has passed", text);
-    *ret_ms = time.ms;
+    if (!text || strcmp(text, "never") != 0)
+        return option_future(line, "expires", ret_ms);
+    *ret_ms = 0;
     return COMMAND_DONE;
 }
 
@@ -298,7 +285,7 @@ static int take_scope(const struct command_line *line, struct granting *granting
         status = read_words(line, "user", &granting->arena, &users);
     *scope = (struct scope){namespaces.items, namespaces.count, scope->labels, actions.items,
                             actions.count,    users.items,      users.count};
-    if (status == COMMAND_DONE && command_line_has(line, "label"))
+    if (status == COMMAND_DONE)
         status = option_labels(line, &granting->arena, &scope->labels);
     return status == COMMAND_DONE ? read_expires(line, &granting->entry.operator_.not_after_ms) : status;
 }
@@ -329,32 +316,24 @@ static void print_granted(const struct command_line *line, const struct granting
             print_relative(end_ms, clock_wall_ms()).text, name, name);
 }
 
-static int grant(const struct command_line *line, struct granting *granting)
-{
-    struct key_root root = {0};
-    struct buffer record = {0};
-    int status = session_open(line, &granting->session);
-    if (status == COMMAND_DONE)
-        status = take_whom(line, granting);
-    if (status == COMMAND_DONE)
-        status = take_scope(line, granting);
-    if (status == COMMAND_DONE)
-        status = key_root_open(line, &granting->session.trust, &root);
-    if (status == COMMAND_DONE) {
-        granting->entry.change = AUTHORITY_OPERATOR;
-        key_root_sign(&root, &granting->entry, &record);
-        status = session_put(&granting->session, &record);
-    }
-    if (status == COMMAND_DONE)
-        print_granted(line, granting);
-    key_root_close(&root);
-    return status;
-}
-
 int key_grant(const struct command_line *line)
 {
-    struct granting granting = {.session = {.client = {.socket = -1}}};
-    int status = grant(line, &granting);
+    struct granting granting = {.entry.change = AUTHORITY_OPERATOR};
+    struct key_root root = {0};
+    int status = session_open(line, &granting.session);
+    if (status == COMMAND_DONE)
+        status = take_whom(line, &granting);
+    if (status == COMMAND_DONE)
+        status = take_scope(line, &granting);
+    if (status == COMMAND_DONE)
+        status = key_root_open(line, &granting.session.trust, &root);
+    if (status == COMMAND_DONE) {
+        key_root_sign(&root, &granting.entry, session_add(&granting.session));
+        status = session_put(&granting.session);
+    }
+    if (status == COMMAND_DONE)
+        print_granted(line, &granting);
+    key_root_close(&root);
     session_close(&granting.session);
     arena_deinit(&granting.arena);
     return status;

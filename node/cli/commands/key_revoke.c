@@ -17,29 +17,19 @@
 // signed, whatever date it bears, is void from now on. So nothing jumps back to an older version, and nothing
 // that was deleted or stopped comes to life. Orders, events and invites nobody used are not named.
 struct revocation {
-    struct public_key key;
     struct record_prefix *keep; // owned
     size_t keep_count, keep_capacity;
-    size_t stop_count;           // deletes, pauses and resumes among them
-    char (*machines)[NAME_ROOM]; // owned; which this key let in
-    size_t machine_count, machine_capacity;
+    size_t stop_count; // deletes, pauses and resumes among them
+    json_t *machines;  // owned: names of those that this key let in
 };
-
-static void keep(struct revocation *revocation, const uint8_t *id)
-{
-    GROW(revocation->keep, revocation->keep_count + 1, revocation->keep_capacity);
-    memcpy(revocation->keep[revocation->keep_count++].b, id, sizeof revocation->keep->b);
-}
 
 static void add_machine(struct revocation *revocation, struct bytes body)
 {
     struct arena arena = {0};
     struct admission admission;
     arena_allow(&arena, body.size);
-    if (admission_decode(body, &arena, &admission) == 0) {
-        GROW(revocation->machines, revocation->machine_count + 1, revocation->machine_capacity);
-        memcpy(revocation->machines[revocation->machine_count++], admission.name, NAME_ROOM);
-    }
+    if (admission_decode(body, &arena, &admission) == 0)
+        json_array_append_new(revocation->machines, document_text(admission.name));
     arena_deinit(&arena);
 }
 
@@ -51,7 +41,8 @@ static bool take(struct revocation *revocation, struct bytes record)
     if (record.size < HASH_SIZE ||
         envelope_parse(bytes_of(record.data + HASH_SIZE, record.size - HASH_SIZE), &envelope))
         return false;
-    keep(revocation, record.data);
+    struct record_prefix *kept = APPEND(revocation->keep, revocation->keep_count, revocation->keep_capacity);
+    memcpy(kept->b, record.data, sizeof kept->b);
     if (envelope.kind == ENVELOPE_ADMISSION)
         add_machine(revocation, envelope.body);
     revocation->stop_count += envelope.kind == ENVELOPE_PAUSE || envelope.kind == ENVELOPE_DELETE;
@@ -59,53 +50,36 @@ static bool take(struct revocation *revocation, struct bytes record)
 }
 
 // Asks the agent what counts of this key.
-static int revocation_gather(struct client *client, const struct public_key *key,
-                             struct revocation *ret_revocation)
+static int revocation_gather(struct client *client, const struct node_id *id, struct revocation *revocation)
 {
     struct control_reply reply;
-    const struct node_id id = node_id_of(key);
-    const struct print_text hex = print_hex(&id, sizeof id);
+    const struct print_text hex = print_hex(id, sizeof *id);
     bool is_readable = true;
-    *ret_revocation = (struct revocation){.key = *key};
     client_send(client, &(struct control_request){.kind = CONTROL_SIGNED, .run = hex.text});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply))
-        is_readable = take(ret_revocation, reply.is.record) && is_readable;
+        is_readable = take(revocation, reply.is.record) && is_readable;
     int status = client_end(client);
     return status == COMMAND_DONE && !is_readable
                ? print_failure("the agent's answer cannot be read; are agent and command of one version?")
                : status;
 }
 
-static void revocation_deinit(struct revocation *revocation)
-{
-    free(revocation->keep);
-    free(revocation->machines);
-    *revocation = (struct revocation){0};
-}
-
-static int revocation_put(const struct revocation *revocation, struct key_root *root, struct client *client)
+static int revocation_put(const struct revocation *revocation, const struct public_key *key,
+                          struct key_root *root, struct session *session)
 {
     size_t count =
         MAX_OF((revocation->keep_count + LIMIT_KEEP_COUNT_MAX - 1) / LIMIT_KEEP_COUNT_MAX, (size_t)1);
-    struct buffer *entries = base_alloc(count, sizeof *entries);
-    struct bytes *views = base_alloc(count, sizeof *views);
     for (size_t i = 0; i < count; i++) {
         size_t named = i * LIMIT_KEEP_COUNT_MAX, left = revocation->keep_count - named;
         struct authority_entry entry = {.change = AUTHORITY_REVOKE,
-                                        .revoke = {.key = revocation->key,
+                                        .revoke = {.key = *key,
                                                    .stamp = stamp_of_wall_ms(clock_wall_ms()),
                                                    .keep = revocation->keep ? revocation->keep + named : NULL,
                                                    .keep_count = MIN_OF(left, (size_t)LIMIT_KEEP_COUNT_MAX),
                                                    .more = i + 1 < count}};
-        key_root_sign(root, &entry, &entries[i]);
-        views[i] = buffer_view(&entries[i]);
+        key_root_sign(root, &entry, session_add(session));
     }
-    int status = sign_put(client, views, count);
-    for (size_t i = 0; i < count; i++)
-        buffer_deinit(&entries[i]);
-    free(entries);
-    free(views);
-    return status;
+    return session_put(session);
 }
 
 // ---- whom ----
@@ -119,9 +93,7 @@ struct revoking {
     bool is_root;    // a root key, not an operator's
     bool is_revoked; // already
     bool adopts;
-    json_t *jobs;           // signed by this key and in force
-    struct buffer *adopted; // owned; their next versions, signed by ours
-    size_t adopted_count, adopted_capacity;
+    json_t *jobs; // signed by this key and in force
     struct revocation revocation;
 };
 
@@ -175,9 +147,7 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
         return status;
     job_view_base(&revoking->session.trust, view, &base);
     job_change_follow(&definition, &base, sign_stamp(signer));
-    struct buffer *record = APPEND(revoking->adopted, revoking->adopted_count, revoking->adopted_capacity);
-    *record = (struct buffer){0};
-    sign_definition(signer, &definition, record);
+    sign_definition(signer, &definition, session_add(&revoking->session));
     return COMMAND_DONE;
 }
 
@@ -186,18 +156,8 @@ static int visit(void *context, const struct job_view *view)
     struct revoking *revoking = context;
     if (!node_id_equal(&view->signed_.signer_id, &revoking->id))
         return COMMAND_DONE;
-    json_array_append_new(revoking->jobs, document_text(job_view_short(view->job)));
+    json_array_append_new(revoking->jobs, document_text(name_short_job(view->job)));
     return revoking->adopts ? adopt(revoking, view) : COMMAND_DONE;
-}
-
-static int put_adopted(struct revoking *revoking)
-{
-    struct bytes *views = base_alloc(revoking->adopted_count + 1, sizeof *views);
-    for (size_t i = 0; i < revoking->adopted_count; i++)
-        views[i] = buffer_view(&revoking->adopted[i]);
-    int status = sign_put(&revoking->session.client, views, revoking->adopted_count);
-    free(views);
-    return status;
 }
 
 // Before the revocation, so that no job stands still in between.
@@ -213,7 +173,7 @@ static int take_jobs(const struct command_line *line, struct revoking *revoking)
                                "with --operator FILE");
     if (status == COMMAND_DONE)
         status = job_view_each(&session->client, &session->trust, visit, revoking);
-    return status == COMMAND_DONE ? put_adopted(revoking) : status;
+    return status == COMMAND_DONE ? session_put(session) : status;
 }
 
 // ---- done ----
@@ -238,20 +198,12 @@ static bool has_others(const struct revoking *revoking)
     return false;
 }
 
-static json_t *machines_document(const struct revocation *revocation)
-{
-    json_t *names = json_array();
-    for (size_t i = 0; i < revocation->machine_count; i++)
-        json_array_append_new(names, document_text(revocation->machines[i]));
-    return names;
-}
-
 static void print_revoked(const struct command_line *line, const struct revoking *revoking)
 {
-    json_t *machines = machines_document(&revoking->revocation);
+    json_t *machines = revoking->revocation.machines;
     const struct print_text id = print_hex(&revoking->id, sizeof revoking->id);
     if (command_line_has(line, "json")) {
-        document_print(json_pack("{s:s, s:s, s:O, s:b, s:o}", "name", revoking->name, "id", id.text, "jobs",
+        document_print(json_pack("{s:s, s:s, s:O, s:b, s:O}", "name", revoking->name, "id", id.text, "jobs",
                                  revoking->jobs, "adopted", revoking->adopts, "machines", machines));
         return;
     }
@@ -272,7 +224,6 @@ static void print_revoked(const struct command_line *line, const struct revoking
         print_notice(
             "nobody may sign now: `katydid key request NAME --out FILE` makes a new key, `katydid key "
             "grant` lets it sign, and `--operator FILE` signs with it");
-    json_decref(machines);
 }
 
 static int revoke(const struct command_line *line, struct revoking *revoking)
@@ -289,9 +240,9 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
     if (status == COMMAND_DONE && !revoking->is_root)
         status = take_jobs(line, revoking);
     if (status == COMMAND_DONE && !revoking->is_revoked)
-        status = revocation_gather(&session->client, &revoking->key, &revoking->revocation);
+        status = revocation_gather(&session->client, &revoking->id, &revoking->revocation);
     if (status == COMMAND_DONE && !revoking->is_revoked)
-        status = revocation_put(&revoking->revocation, &revoking->root, &session->client);
+        status = revocation_put(&revoking->revocation, &revoking->key, &revoking->root, session);
     if (status == COMMAND_DONE)
         print_revoked(line, revoking);
     return status;
@@ -299,13 +250,11 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
 
 int key_revoke(const struct command_line *line)
 {
-    struct revoking revoking = {.session = {.client = {.socket = -1}}, .jobs = json_array()};
+    struct revoking revoking = {.jobs = json_array(), .revocation.machines = json_array()};
     int status = revoke(line, &revoking);
-    for (size_t i = 0; i < revoking.adopted_count; i++)
-        buffer_deinit(&revoking.adopted[i]);
-    free(revoking.adopted);
     json_decref(revoking.jobs);
-    revocation_deinit(&revoking.revocation);
+    json_decref(revoking.revocation.machines);
+    free(revoking.revocation.keep);
     key_root_close(&revoking.root);
     session_close(&revoking.session);
     return status;

@@ -53,10 +53,8 @@ static int change_all(const struct command_line *line, const struct directory_no
                       struct labelling *labelling)
 {
     int status = COMMAND_DONE;
-    while (labelling->count < node->labels.count) {
-        labelling->items[labelling->count] = node->labels.items[labelling->count];
-        labelling->count++;
-    }
+    for (size_t i = 0; i < node->labels.count; i++)
+        labelling->items[labelling->count++] = node->labels.items[i];
     for (size_t i = 1; status == COMMAND_DONE && command_line_argument(line, i); i++)
         status = change(labelling, node, command_line_argument(line, i));
     if (status == COMMAND_DONE && labelling->count > LIMIT_LABEL_COUNT_MAX)
@@ -65,25 +63,23 @@ static int change_all(const struct command_line *line, const struct directory_no
     return status;
 }
 
-static void print_labels(const struct command_line *line, const char *name, const struct labelling *labelling)
+static void print_labels(const struct command_line *line, const char *name, const struct labels *labels)
 {
-    const struct labels labels = {labelling->items, labelling->count};
     if (command_line_has(line, "json")) {
         document_print(
-            json_pack("{s:o, s:o}", "node", document_text(name), "labels", document_labels(&labels)));
+            json_pack("{s:o, s:o}", "node", document_text(name), "labels", document_labels(labels)));
         return;
     }
-    print_line("%s has %s", name, labelling->count ? "these labels now:" : "no labels now");
-    for (size_t i = 0; i < labelling->count; i++)
-        print_line("  %s=%s", labelling->items[i].key, labelling->items[i].value);
+    print_line("%s has %s", name, labels->count ? "these labels now:" : "no labels now");
+    for (size_t i = 0; i < labels->count; i++)
+        print_line("  %s=%s", labels->items[i].key, labels->items[i].value);
 }
 
-static int label(const struct command_line *line, struct session *session, struct directory *directory)
+static int label(const struct command_line *line, struct session *session)
 {
     const struct directory_node *node;
     struct labelling labelling = {.count = 0};
-    struct buffer envelope = {0};
-    int status = nodes_find(session, directory, command_line_argument(line, 0), &node);
+    int status = nodes_find(session, command_line_argument(line, 0), &node);
     if (status == COMMAND_DONE && node->is_revoked)
         return print_failure("%s was expelled", node->name);
     if (status == COMMAND_DONE)
@@ -97,23 +93,19 @@ static int label(const struct command_line *line, struct session *session, struc
         return status;
     struct node_record record = nodes_record(session, node);
     record.labels = labels;
-    nodes_sign(session, &record, &envelope);
-    status = session_put(session, &envelope);
+    nodes_sign(session, &record, session_add(session));
+    status = session_put(session);
     if (status == COMMAND_DONE)
-        print_labels(line, node->name, &labelling);
+        print_labels(line, node->name, &labels);
     return status;
 }
 
 int commands_label(const struct command_line *line)
 {
-    struct session session = {.client = {.socket = -1}};
-    struct directory directory = {0};
-    int status = session_open_signing(line, &session);
+    struct session session;
+    int status = nodes_open(line, &session);
     if (status == COMMAND_DONE)
-        status = nodes_open(&session, &directory);
-    if (status == COMMAND_DONE)
-        status = label(line, &session, &directory);
-    directory_deinit(&directory);
+        status = label(line, &session);
     session_close(&session);
     return status;
 }

@@ -41,7 +41,7 @@ static json_t *take_owners(struct client *client)
     json_t *owners = json_object();
     client_send(client, &(struct control_request){.kind = CONTROL_JOBS});
     while (client_next(client, CONTROL_REPLY_JOB, &reply))
-        json_object_set_new(owners, job_view_short(reply.is.job.job), document_text(reply.is.job.owner));
+        json_object_set_new(owners, name_short_job(reply.is.job.job), document_text(reply.is.job.owner));
     return owners;
 }
 
@@ -59,13 +59,13 @@ static json_t *compare_owners(json_t *before, json_t *after, const char *own_nam
     return moved;
 }
 
-static void print_moved(const struct command_line *line, const struct client *client, json_t *moved)
+static void print_moved(const struct command_line *line, const char *text, json_t *moved)
 {
     json_t *item;
     size_t index;
     if (command_line_has(line, "json")) {
         document_print(json_pack("{s:b, s:O, s:s}", "drained", !command_line_has(line, "undo"), "moved",
-                                 moved, "text", client->end.text));
+                                 moved, "text", text));
         return;
     }
     json_array_foreach(moved, index, item)
@@ -73,7 +73,7 @@ static void print_moved(const struct command_line *line, const struct client *cl
         print_line("%s moved to %s", json_string_value(json_object_get(item, "job")),
                    json_string_value(json_object_get(item, "to")));
     }
-    print_line("%s", client->end.text);
+    print_line("%s", text);
 }
 
 static int drain(const struct command_line *line, struct client *client)
@@ -82,9 +82,8 @@ static int drain(const struct command_line *line, struct client *client)
     int status = find_own_name(client, own_name);
     if (status != COMMAND_DONE)
         return status;
-    struct control_request request = {.kind = CONTROL_DRAIN};
-    request.undo = command_line_has(line, "undo");
-    request.now = command_line_has(line, "now");
+    struct control_request request = {
+        .kind = CONTROL_DRAIN, .undo = command_line_has(line, "undo"), .now = command_line_has(line, "now")};
     json_t *before = take_owners(client);
     client->waits_for_ever = true; // until what runs here has ended
     if (client_tell(client, &request) != COMMAND_DONE) {
@@ -93,8 +92,7 @@ static int drain(const struct command_line *line, struct client *client)
     }
     char *text = base_copy_text(client->end.text);
     json_t *after = take_owners(client), *moved = compare_owners(before, after, own_name);
-    client->end.text = text;
-    print_moved(line, client, moved);
+    print_moved(line, text, moved);
     free(text);
     json_decref(before);
     json_decref(after);
@@ -104,7 +102,7 @@ static int drain(const struct command_line *line, struct client *client)
 
 int commands_drain(const struct command_line *line)
 {
-    struct client client = {.socket = -1};
+    struct client client = {0};
     if (command_line_has(line, "undo") && command_line_has(line, "now"))
         return print_usage("--undo and --now together; choose one");
     int status = client_open(line, &client);
@@ -183,52 +181,40 @@ static int wait_for_end(const char *directory, bool is_erased)
 }
 
 // Nobody has to be told any more, and no agent would start there.
-static bool has_left(const struct command_line *line)
+static bool has_left(const char *directory)
 {
     struct agent_dir dir;
-    char *directory = place_dir(line);
     bool is_left = agent_dir_open(&dir, directory) == 0 && agent_dir_has_left(&dir);
     agent_dir_close(&dir);
-    free(directory);
     return is_left;
 }
 
-static int tell_fleet(const struct command_line *line, struct client *client, bool is_erased)
+static int tell_fleet(struct client *client, bool is_erased)
 {
-    struct control_request request = {.kind = CONTROL_LEAVE};
-    request.erase = is_erased;
-    int status = client_open(line, client);
-    if (status != COMMAND_DONE)
-        return status;
-    char *directory = place_dir(line);
-    int r = agent_dir_ask_to_leave(directory);
-    if (r != 0) {
-        status =
-            print_failure("%s/runner: %s; run it as the user whose agent it is", directory, strerror(-r));
-        free(directory);
-        return status;
-    }
+    int error = agent_dir_ask_to_leave(client->directory);
+    if (error)
+        return print_failure("%s/runner: %s; run it as the user whose agent it is", client->directory,
+                             strerror(-error));
     client->awaited = "the others to have what is kept here; once they were told, Ctrl-C does not stop it";
-    if (client_tell(client, &request) != COMMAND_DONE)
-        agent_dir_take_back_leave(directory);
-    free(directory);
+    if (client_tell(client, &(struct control_request){.kind = CONTROL_LEAVE, .erase = is_erased}) !=
+        COMMAND_DONE)
+        agent_dir_take_back_leave(client->directory);
     return client_end(client);
 }
 
 // Tells the fleet, ends the agent and notes that the node has left; `is_erased` clears DIR away too. A
 // command_status, said on stderr.
-static int leave(const struct command_line *line, bool is_erased)
+static int leave(const struct command_line *line, const char *directory, bool is_erased)
 {
-    struct client client = {.socket = -1};
-    bool had_left = has_left(line);
+    struct client client = {0};
+    bool had_left = has_left(directory);
     if (had_left && !is_erased)
         return print_failure("this node left its fleet before; --erase clears its directory away");
-    int status = had_left ? COMMAND_DONE : tell_fleet(line, &client, is_erased);
-    if (status == COMMAND_DONE) {
-        char *directory = place_dir(line);
+    int status = had_left ? COMMAND_DONE : client_open(line, &client);
+    if (status == COMMAND_DONE && !had_left)
+        status = tell_fleet(&client, is_erased);
+    if (status == COMMAND_DONE)
         status = wait_for_end(directory, is_erased);
-        free(directory);
-    }
     client_close(&client);
     return status;
 }
@@ -248,15 +234,13 @@ static char *put_aside(const char *directory)
     return NULL;
 }
 
-bool leave_is_copy(const struct command_line *line, char ret_name[NAME_ROOM])
+bool leave_is_copy(const struct command_line *line, const char *directory, char ret_name[NAME_ROOM])
 {
     struct agent_dir dir;
     struct control_reply reply;
-    struct client client = {.socket = -1};
-    char *directory = place_dir(line);
+    struct client client = {0};
     bool runs = agent_dir_open(&dir, directory) == AGENT_DIR_LOCKED;
     agent_dir_close(&dir);
-    free(directory);
     bool is_copy = runs && client_open(line, &client) == COMMAND_DONE &&
                    client_ask_self(&client, &reply) == COMMAND_DONE && reply.is.status.is_copy;
     if (is_copy)
@@ -265,17 +249,15 @@ bool leave_is_copy(const struct command_line *line, char ret_name[NAME_ROOM])
     return is_copy;
 }
 
-int leave_make_room(const struct command_line *line, char **ret_former)
+int leave_make_room(const struct command_line *line, const char *directory, char **ret_former)
 {
     struct agent_dir dir;
-    char *directory = place_dir(line);
     int outcome = agent_dir_open(&dir, directory), status = COMMAND_DONE;
     *ret_former = outcome == 0 ? put_aside(directory) : NULL;
     if (outcome == 0 && !*ret_former)
         status = erase(directory);
     agent_dir_close(&dir);
-    free(directory);
-    return outcome == AGENT_DIR_LOCKED ? leave(line, true) : status;
+    return outcome == AGENT_DIR_LOCKED ? leave(line, directory, true) : status;
 }
 
 void leave_settle(const char *directory, const char *former, bool is_taken)
@@ -295,7 +277,9 @@ void leave_settle(const char *directory, const char *former, bool is_taken)
 int commands_leave(const struct command_line *line)
 {
     bool is_erased = command_line_has(line, "erase");
-    int status = leave(line, is_erased);
+    char *directory = place_dir(line);
+    int status = leave(line, directory, is_erased);
+    free(directory);
     if (status == COMMAND_DONE && command_line_has(line, "json"))
         document_print(json_pack("{s:b, s:b}", "left", true, "erased", is_erased));
     else if (status == COMMAND_DONE)

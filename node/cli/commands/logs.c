@@ -133,7 +133,7 @@ static int follow(const struct command_line *line, struct client *client, const 
 
 int commands_logs(const struct command_line *line)
 {
-    struct client client = {.socket = -1};
+    struct client client = {0};
     struct run_ref ref = {0};
     int status = client_open(line, &client);
     if (status == COMMAND_DONE)

@@ -36,15 +36,12 @@ struct range {
 
 static int read_range(const struct command_line *line, const struct zone *zone, struct range *ret)
 {
-    const char *count = command_line_find(line, "count");
     struct typed_time_context context = {zone, clock_wall_ms(), TYPED_TIME_FUTURE};
-    struct typed_time start = {.ms = context.now_ms};
-    *ret = (struct range){.count = NEXT_COUNT_DEFAULT};
-    if (count && !command_line_parse_count(count, NEXT_COUNT_MAX, &ret->count))
-        return print_usage("--count %s: write a number from 1 to %d", count, NEXT_COUNT_MAX);
-    int status = option_time(line, "from", &context, &start);
-    // A due time at FROM itself is shown.
-    ret->after_ms = command_line_has(line, "from") ? start.ms - 1 : start.ms;
+    *ret = (struct range){context.now_ms, NEXT_COUNT_DEFAULT};
+    int status = option_count(line, "count", NEXT_COUNT_MAX, &ret->count);
+    if (status == COMMAND_DONE)
+        status = option_time(line, "from", &context, &ret->after_ms);
+    ret->after_ms -= command_line_has(line, "from"); // a due time at FROM itself is shown
     return status;
 }
 
@@ -193,14 +190,13 @@ static int next_of_definition(const struct command_line *line, const struct defi
     struct preview_error error;
     struct zone_file shown;
     if (preview_open_definition(definition, NULL, &preview, &error))
-        return print_failure("%s: zone %s: %s", job_view_short(job), definition->zone, error.error.text);
+        return print_failure("%s: zone %s: %s", name_short_job(job), definition->zone, error.error.text);
     int status = job_time_open_zone(line, definition, &shown);
-    if (status == COMMAND_DONE) {
+    if (status == COMMAND_DONE)
         status = print_preview(line, &preview, &shown,
                                due_count_calendars(definition) < definition->trigger_count);
-        if (status == COMMAND_DONE && !command_line_has(line, "json"))
-            print_waits(definition, preview.zone.zone);
-    }
+    if (status == COMMAND_DONE && !command_line_has(line, "json"))
+        print_waits(definition, preview.zone.zone);
     preview_close(&preview);
     return status;
 }
@@ -211,7 +207,7 @@ static int next_of_job(const struct command_line *line)
     int status = session_open_job(line, NULL, &session);
     if (status == COMMAND_DONE) {
         if (session.view.row->paused)
-            print_notice("%s is paused: it does not start at these times", job_view_short(session.view.job));
+            print_notice("%s is paused: it does not start at these times", name_short_job(session.view.job));
         status = next_of_definition(line, &session.view.signed_.definition, session.view.job);
     }
     session_close(&session);

@@ -12,70 +12,57 @@
 #include "node/core/calendar/trigger_error.h"
 #include "node/io/clock.h"
 
-static void print_done(const struct command_line *line, const struct session *session, const char *what,
-                       const struct record_id *record)
+static int put_and_tell(const struct command_line *line, struct session *session, const char *what,
+                        struct record_id id)
 {
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:s, s:o}", "name", job_view_short(session->view.job), "done", what,
-                                 "record", document_hex(record, sizeof *record)));
-    else
-        print_line("%s %s", what, job_view_short(session->view.job));
+    const char *name = name_short_job(session->view.job);
+    int status = session_put(session);
+    if (status == COMMAND_DONE && command_line_has(line, "json"))
+        document_print(
+            json_pack("{s:s, s:s, s:o}", "name", name, "done", what, "record", document_hex(&id, sizeof id)));
+    else if (status == COMMAND_DONE)
+        print_line("%s %s", what, name);
+    return status;
 }
 
-// --until TIME or --for DUR; 0: until resumed.
+// Of the session's job. One that lifts others is a resume.
+static int put_pause(const struct command_line *line, struct session *session, struct pause *pause)
+{
+    const struct definition *definition = &session->view.signed_.definition;
+    pause->life = definition->life;
+    pause->stamp = sign_stamp(&session->signer);
+    memcpy(pause->namespace_name, definition->namespace_name, NAME_ROOM);
+    memcpy(pause->name, definition->name, NAME_ROOM);
+    struct record_id id = sign_pause(&session->signer, pause, session_add(session));
+    return put_and_tell(line, session, pause->lift_count ? "resumed" : "paused", id);
+}
+
+// --until TIME or --for DUR; without either it lasts until it is resumed.
 static int read_end(const struct command_line *line, int64_t *ret_until_ms)
 {
-    const char *until = command_line_find(line, "until"), *length = command_line_find(line, "for");
-    struct zone_file zone;
-    struct typed_time time = {0};
+    const char *length = command_line_find(line, "for");
     struct trigger_error error;
     uint64_t length_ms = 0;
-    int64_t now_ms = clock_wall_ms();
-    *ret_until_ms = 0;
-    if (until && length)
+    if (!length)
+        return option_future(line, "until", ret_until_ms);
+    if (command_line_has(line, "until"))
         return print_usage("--until and --for together; choose one");
-    if (length && (!duration_parse(length, &length_ms, &error) || length_ms == 0))
+    if (!duration_parse(length, &length_ms, &error) || length_ms == 0)
         return print_usage("--for %s: %s", length,
                            length_ms ? error.text : "no time at all; write a duration like 90s or 5m");
-    if (length)
-        *ret_until_ms = now_ms + (int64_t)length_ms;
-    if (!until)
-        return COMMAND_DONE;
-    zone_file_open_local(&zone);
-    struct typed_time_context context = {zone.zone, now_ms, TYPED_TIME_FUTURE};
-    int status = option_time(line, "until", &context, &time);
-    if (status != COMMAND_DONE)
-        return status;
-    if (time.ms <= now_ms)
-        return print_usage("--until %s: that time has passed", until);
-    *ret_until_ms = time.ms;
+    *ret_until_ms = clock_wall_ms() + (int64_t)length_ms;
     return COMMAND_DONE;
 }
 
 int commands_pause(const struct command_line *line)
 {
-    struct session session;
-    struct buffer record = {0};
-    int64_t until_ms;
-    int status = read_end(line, &until_ms);
-    if (status != COMMAND_DONE)
-        return status;
-    status = session_open_job(line, SCOPE_PAUSE, &session);
-    if (status == COMMAND_DONE) {
-        const struct definition *definition = &session.view.signed_.definition;
-        struct pause pause = {
-            .life = definition->life,
-            .stamp = sign_stamp(&session.signer),
-            .until_ms = until_ms,
-            .note = command_line_find(line, "note"),
-        };
-        memcpy(pause.namespace_name, definition->namespace_name, NAME_ROOM);
-        memcpy(pause.name, definition->name, NAME_ROOM);
-        struct record_id id = sign_pause(&session.signer, &pause, &record);
-        status = session_put(&session, &record);
-        if (status == COMMAND_DONE)
-            print_done(line, &session, "paused", &id);
-    }
+    struct session session = {0};
+    struct pause pause = {.note = command_line_find(line, "note")};
+    int status = read_end(line, &pause.until_ms);
+    if (status == COMMAND_DONE)
+        status = session_open_job(line, SCOPE_PAUSE, &session);
+    if (status == COMMAND_DONE)
+        status = put_pause(line, &session, &pause);
     session_close(&session);
     return status;
 }
@@ -100,29 +87,15 @@ static int collect_pauses(const struct session *session, struct hash ids[LIMIT_L
 int commands_resume(const struct command_line *line)
 {
     struct session session;
-    struct buffer record = {0};
     struct hash ids[LIMIT_LIFTED_PAUSE_COUNT_MAX];
     size_t count = 0;
     int status = session_open_job(line, SCOPE_PAUSE, &session);
     if (status == COMMAND_DONE)
         status = collect_pauses(&session, ids, &count);
-    if (status == COMMAND_DONE && count == 0) {
-        print_notice("%s is not paused; nothing was done", job_view_short(session.view.job));
-    } else if (status == COMMAND_DONE) {
-        const struct definition *definition = &session.view.signed_.definition;
-        struct pause resume = {
-            .life = definition->life,
-            .stamp = sign_stamp(&session.signer),
-            .lifts = ids,
-            .lift_count = count,
-        };
-        memcpy(resume.namespace_name, definition->namespace_name, NAME_ROOM);
-        memcpy(resume.name, definition->name, NAME_ROOM);
-        struct record_id id = sign_pause(&session.signer, &resume, &record);
-        status = session_put(&session, &record);
-        if (status == COMMAND_DONE)
-            print_done(line, &session, "resumed", &id);
-    }
+    if (status == COMMAND_DONE && count == 0)
+        print_notice("%s is not paused; nothing was done", name_short_job(session.view.job));
+    else if (status == COMMAND_DONE)
+        status = put_pause(line, &session, &(struct pause){.lifts = ids, .lift_count = count});
     session_close(&session);
     return status;
 }
@@ -130,17 +103,14 @@ int commands_resume(const struct command_line *line)
 int commands_rm(const struct command_line *line)
 {
     struct session session;
-    struct buffer record = {0};
     int status = session_open_job(line, SCOPE_DEFINE, &session);
     if (status == COMMAND_DONE) {
         const struct definition *definition = &session.view.signed_.definition;
         struct removal removal = {.life = definition->life + 1, .stamp = sign_stamp(&session.signer)};
         memcpy(removal.namespace_name, definition->namespace_name, NAME_ROOM);
         memcpy(removal.name, definition->name, NAME_ROOM);
-        struct record_id id = sign_removal(&session.signer, &removal, &record);
-        status = session_put(&session, &record);
-        if (status == COMMAND_DONE)
-            print_done(line, &session, "removed", &id);
+        struct record_id id = sign_removal(&session.signer, &removal, session_add(&session));
+        status = put_and_tell(line, &session, "removed", id);
     }
     session_close(&session);
     return status;

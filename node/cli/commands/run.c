@@ -27,29 +27,31 @@
 
 static int read_within(const struct command_line *line, uint64_t *ret_ms)
 {
-    const char *text = command_line_find(line, "within");
-    struct trigger_error error;
-    *ret_ms = WITHIN_MS_DEFAULT;
-    if (text && !duration_parse(text, ret_ms, &error))
-        return print_usage("--within %s: %s", text, error.text);
-    if (*ret_ms == 0 || *ret_ms > WITHIN_MS_MAX)
-        return print_usage("--within %s: more than nothing and at most 7d", text);
-    return COMMAND_DONE;
+    int status = option_duration(line, "within", ret_ms);
+    if (status == COMMAND_DONE && (*ret_ms == 0 || *ret_ms > WITHIN_MS_MAX))
+        return print_usage("--within %s: more than nothing and at most 7d",
+                           command_line_find(line, "within"));
+    return status;
 }
 
 // Of a deleted job runs may still live: then the order names the life that ended.
-static struct order new_order(struct signer *signer, enum order_action action, const struct job_view *view,
-                              uint64_t within_ms)
+static struct order new_order(enum order_action action, const struct job_view *view, uint64_t within_ms)
 {
     struct order order = {.action = action};
     order.life = view->row ? view->signed_.definition.life : view->dead_life - 1;
-    clock_entropy(order.random, sizeof order.random);
     if (!name_split_job(view->job, order.namespace_name, order.name))
         assert(false);
     order.not_before_ms = clock_wall_ms();
     order.not_after_ms = order.not_before_ms + (int64_t)within_ms;
-    order.stamp = sign_stamp(signer);
     return order;
+}
+
+static int put_order(struct session *session, struct order *order, struct record_id *ret_id)
+{
+    clock_entropy(order->random, sizeof order->random);
+    order->stamp = sign_stamp(&session->signer);
+    *ret_id = sign_order(&session->signer, order, session_add(session));
+    return session_put(session);
 }
 
 // ---- run --from --until: the due times of a past range, anew ----
@@ -69,22 +71,13 @@ struct past {
     size_t count;
 };
 
-static bool run_past_is_meant(const struct command_line *line)
-{
-    return command_line_find(line, "from") || command_line_find(line, "until") ||
-           command_line_has(line, "missing");
-}
-
 static int read_time(const struct command_line *line, const char *option, const struct zone *zone,
                      int64_t *ret_ms)
 {
     const struct typed_time_context context = {zone, clock_wall_ms(), TYPED_TIME_PAST};
-    struct typed_time time = {0};
     if (!command_line_has(line, option))
         return print_usage("--%s is missing: both --from and --until say which due times are meant", option);
-    int status = option_time(line, option, &context, &time);
-    *ret_ms = time.ms;
-    return status;
+    return option_time(line, option, &context, ret_ms);
 }
 
 static int read_range(const struct command_line *line, struct past *past)
@@ -137,7 +130,7 @@ static int list_dues(const char *job, struct past *past)
     return COMMAND_DONE;
 }
 
-static void takeover_row(struct past *past, const struct control_run *row)
+static void take_row(struct past *past, const struct control_run *row)
 {
     bool is_of_schedule = row->trigger != OCCURRENCE_ORDER;
     for (size_t i = 0; is_of_schedule && row->status == LEDGER_OK && i < past->count; i++)
@@ -154,7 +147,7 @@ static int find_missing(struct client *client, const char *job, struct past *pas
     size_t rows = 0;
     client_send(client, &request);
     for (; client_next(client, CONTROL_REPLY_RUN, &reply); rows++)
-        takeover_row(past, &reply.is.run);
+        take_row(past, &reply.is.run);
     if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
         return client_end(client);
     if (client->end.exit_status == COMMAND_PARTIAL)
@@ -172,23 +165,10 @@ static size_t count_stretches(const struct past *past)
     return count;
 }
 
-static int order_stretch(struct session *session, const struct order *shape, int64_t from_ms,
-                         int64_t until_ms, json_t *ids)
-{
-    struct order order = *shape;
-    struct buffer record = {0};
-    order.from_ms = from_ms;
-    order.until_ms = until_ms;
-    clock_entropy(order.random, sizeof order.random);
-    order.stamp = sign_stamp(&session->signer);
-    struct record_id id = sign_order(&session->signer, &order, &record);
-    json_array_append_new(ids, document_hex(&id, sizeof id));
-    return session_put(session, &record);
-}
-
-static int order_all(struct session *session, const struct past *past, const struct order *shape, json_t *ids,
+static int order_all(struct session *session, const struct past *past, struct order *order, json_t *ids,
                      size_t *ret_count)
 {
+    struct record_id id;
     int status = COMMAND_DONE;
     for (size_t i = 0; i < past->count && status == COMMAND_DONE; i++) {
         size_t first = i;
@@ -197,18 +177,21 @@ static int order_all(struct session *session, const struct past *past, const str
         while (i + 1 < past->count && past->dues[i + 1].is_wanted)
             i++;
         *ret_count += i + 1 - first;
-        status = order_stretch(session, shape, past->dues[first].due_ms, past->dues[i].due_ms, ids);
+        order->from_ms = past->dues[first].due_ms;
+        order->until_ms = past->dues[i].due_ms;
+        status = put_order(session, order, &id);
+        json_array_append_new(ids, document_hex(&id, sizeof id));
     }
     return status;
 }
 
 static int order_past(const struct command_line *line, struct session *session, const struct past *past,
-                      const struct job_view *view, const struct order *shape)
+                      struct order *order)
 {
-    const char *job = job_view_short(view->job);
+    const char *job = name_short_job(session->view.job);
     json_t *ids = json_array();
     size_t count = 0;
-    int status = order_all(session, past, shape, ids, &count);
+    int status = order_all(session, past, order, ids, &count);
     if (status == COMMAND_DONE && command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:I, s:O}", "name", job, "count", (json_int_t)count, "orders", ids));
     else if (status == COMMAND_DONE)
@@ -218,11 +201,11 @@ static int order_past(const struct command_line *line, struct session *session, 
     return status;
 }
 
-// `shape` is an order to run the job now. One is signed for each stretch of due times; with --missing there
+// `order` is an order to run the job now. One is signed for each stretch of due times; with --missing there
 // may be several.
-static int run_past(const struct command_line *line, struct session *session, const struct job_view *view,
-                    const struct order *shape)
+static int run_past(const struct command_line *line, struct session *session, struct order *order)
 {
+    const struct job_view *view = &session->view;
     struct past *past = base_alloc(1, sizeof *past);
     struct preview_error error;
     int status = COMMAND_DONE;
@@ -231,7 +214,7 @@ static int run_past(const struct command_line *line, struct session *session, co
     if (status == COMMAND_DONE)
         status = read_range(line, past);
     if (status == COMMAND_DONE)
-        status = list_dues(job_view_short(view->job), past);
+        status = list_dues(name_short_job(view->job), past);
     if (status == COMMAND_DONE && command_line_has(line, "missing"))
         status = find_missing(&session->client, view->job, past);
     if (status == COMMAND_DONE && count_stretches(past) == 0)
@@ -240,7 +223,7 @@ static int run_past(const struct command_line *line, struct session *session, co
         status = print_failure("what is missing lies in %zu stretches, and at most %d are ordered at once",
                                count_stretches(past), ORDER_COUNT_MAX);
     else if (status == COMMAND_DONE)
-        status = order_past(line, session, past, view, shape);
+        status = order_past(line, session, past, order);
     preview_close(&past->preview);
     free(past);
     return status;
@@ -287,26 +270,26 @@ static int wait_for_end(struct client *client, const struct record_id *order, js
     return reply.is.run.status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
 }
 
-static int run_now(const struct command_line *line, struct session *session, const struct job_view *view,
-                   uint64_t within_ms)
+static int run(const struct command_line *line, struct session *session, uint64_t within_ms)
 {
-    struct buffer record = {0};
+    const struct job_view *view = &session->view;
     bool is_json = command_line_has(line, "json");
-    struct order order = new_order(&session->signer, ORDER_RUN, view, within_ms);
-    if (run_past_is_meant(line))
-        return run_past(line, session, view, &order);
-    struct record_id id = sign_order(&session->signer, &order, &record);
-    int status = session_put(session, &record);
+    struct order order = new_order(ORDER_RUN, view, within_ms);
+    struct record_id id;
+    if (command_line_has(line, "from") || command_line_has(line, "until") ||
+        command_line_has(line, "missing"))
+        return run_past(line, session, &order);
+    int status = put_order(session, &order, &id);
     if (status != COMMAND_DONE)
         return status;
-    json_t *document = is_json ? json_pack("{s:s, s:o}", "name", job_view_short(view->job), "order",
+    json_t *document = is_json ? json_pack("{s:s, s:o}", "name", name_short_job(view->job), "order",
                                            document_hex(&id, sizeof id))
                                : NULL;
     if (command_line_has(line, "wait"))
         status = wait_for_end(&session->client, &id, document);
     else if (!is_json)
-        print_line("asked for a run of %s; `katydid runs %s` shows it", job_view_short(view->job),
-                   job_view_short(view->job));
+        print_line("asked for a run of %s; `katydid runs %s` shows it", name_short_job(view->job),
+                   name_short_job(view->job));
     if (is_json)
         document_print(document);
     return status;
@@ -314,41 +297,39 @@ static int run_now(const struct command_line *line, struct session *session, con
 
 int commands_run(const struct command_line *line)
 {
-    struct session session;
-    uint64_t within_ms;
+    struct session session = {0};
+    uint64_t within_ms = WITHIN_MS_DEFAULT;
     int status = read_within(line, &within_ms);
-    if (status != COMMAND_DONE)
-        return status;
-    status = session_open_job(line, SCOPE_TRIGGER, &session);
-    if (status == COMMAND_DONE && session.view.row->paused)
-        status = print_failure("%s is paused; `katydid resume %s` first", job_view_short(session.view.job),
-                               job_view_short(session.view.job));
     if (status == COMMAND_DONE)
-        status = run_now(line, &session, &session.view, within_ms);
+        status = session_open_job(line, SCOPE_TRIGGER, &session);
+    if (status == COMMAND_DONE && session.view.row->paused)
+        status = print_failure("%s is paused; `katydid resume %s` first", name_short_job(session.view.job),
+                               name_short_job(session.view.job));
+    if (status == COMMAND_DONE)
+        status = run(line, &session, within_ms);
     session_close(&session);
     return status;
 }
 
 // ---- cancel ----
 
-static int cancel(const struct command_line *line, struct session *session, const struct job_view *view,
-                  const struct run_id *run)
+static int cancel(const struct command_line *line, struct session *session, const struct run_id *meant)
 {
-    struct buffer record = {0};
-    const struct print_text id = print_hex(run, run ? RUN_ID_SIZE : 0);
-    struct order order = new_order(&session->signer, ORDER_CANCEL, view, WITHIN_MS_DEFAULT);
-    if (run)
-        order.run = *run;
-    struct record_id record_id = sign_order(&session->signer, &order, &record);
-    int status = session_put(session, &record);
+    const struct job_view *view = &session->view;
+    struct record_id record_id;
+    const struct print_text id = print_hex(meant, meant ? RUN_ID_SIZE : 0);
+    struct order order = new_order(ORDER_CANCEL, view, WITHIN_MS_DEFAULT);
+    if (meant)
+        order.run = *meant;
+    int status = put_order(session, &order, &record_id);
     if (status != COMMAND_DONE)
         return status;
     if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:o, s:o}", "name", job_view_short(view->job), "run",
+        document_print(json_pack("{s:s, s:o, s:o}", "name", name_short_job(view->job), "run",
                                  document_text_or_null(id.text), "order",
                                  document_hex(&record_id, sizeof record_id)));
     else
-        print_line("asked to cancel %s%s%.8s", job_view_short(view->job), run ? ", run " : "", id.text);
+        print_line("asked to cancel %s%s%.8s", name_short_job(view->job), meant ? ", run " : "", id.text);
     return COMMAND_DONE;
 }
 
@@ -360,13 +341,14 @@ static bool has_ended(const struct control_run *row, const struct job_view *view
 }
 
 // What a person may cancel: a job, or what still runs of a deleted one.
-static int open_job(struct session *session, const char *job, struct job_view *view)
+static int open_job(struct session *session, const char *job)
 {
+    const struct job_view *view = &session->view;
     char namespace_name[NAME_ROOM], name[NAME_ROOM];
-    int status = job_view_open_or_none(&session->client, &session->trust, job, view);
+    int status = session_find_job(session, job);
     if (status == COMMAND_DONE && !view->row && !view->dead_life)
         return print_status(COMMAND_NOT_FOUND, "there is no job %s; `katydid jobs` lists them",
-                            job_view_short(job));
+                            name_short_job(job));
     if (status == COMMAND_DONE && name_split_job(view->job, namespace_name, name))
         status = sign_check(&session->signer, SCOPE_TRIGGER, namespace_name, NULL);
     return status;
@@ -375,7 +357,6 @@ static int open_job(struct session *session, const char *job, struct job_view *v
 int commands_cancel(const struct command_line *line)
 {
     struct session session = {0};
-    struct job_view view = {0};
     struct run_ref ref = {0};
     struct control_run row = {0};
     int status = session_open_signing(line, &session);
@@ -387,12 +368,11 @@ int commands_cancel(const struct command_line *line)
             snprintf(ref.job, sizeof ref.job, "%s", row.job);
     }
     if (status == COMMAND_DONE)
-        status = open_job(&session, ref.job, &view);
-    if (status == COMMAND_DONE && has_ended(&row, &view))
+        status = open_job(&session, ref.job);
+    if (status == COMMAND_DONE && has_ended(&row, &session.view))
         status = print_failure("run %s has ended already: %s", ref.run, ledger_status_text(row.status));
     if (status == COMMAND_DONE)
-        status = cancel(line, &session, &view, ref.run[0] ? &row.run : NULL);
-    job_view_close(&view);
+        status = cancel(line, &session, ref.run[0] ? &row.run : NULL);
     session_close(&session);
     return status;
 }

@@ -24,11 +24,11 @@ struct list {
     struct control_run *rows; // owned
     struct arena texts;       // of theirs
     size_t count, capacity;
-    size_t id_size;    // hexadecimal digits that tell all ids apart
-    bool has_job;      // one job only: no column for it
-    bool has_seconds;  // of some due time: then all show them
-    bool has_triggers; // several of one job: then each row names its own
-    char *problem;     // owned; what is amiss with the one job; NULL: nothing
+    size_t id_size;      // hexadecimal digits that tell all ids apart
+    bool has_job;        // one job only: no column for it
+    bool has_seconds;    // of some due time: then all show them
+    bool has_triggers;   // several of one job: then each row names its own
+    const char *problem; // what is amiss with the one job; NULL: nothing
 };
 
 static void keep(struct list *list, const struct control_run *run)
@@ -38,13 +38,6 @@ static void keep(struct list *list, const struct control_run *run)
     const char **texts[] = {&row->job, &row->owner, &row->node, &row->reason, &row->trigger_text};
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         *texts[i] = arena_text(&list->texts, bytes_of_text(*texts[i]));
-}
-
-static void forget(struct list *list)
-{
-    arena_deinit(&list->texts);
-    free(list->rows);
-    free(list->problem);
 }
 
 // How many leading digits two ids share.
@@ -94,7 +87,7 @@ static void add_row(const struct list *list, const struct control_run *row, stru
     if (row->started_ms && row->ended_ms && row->count <= 1)
         took = print_duration(row->ended_ms - row->started_ms);
     if (!list->has_job)
-        grid_add(grid, job_view_short(row->job));
+        grid_add(grid, name_short_job(row->job));
     if (row->count > 1)
         grid_add_format(grid, "%s to %s (%llu)", due.text, describe_time(list, row->last_due_ms).text,
                         (unsigned long long)row->count);
@@ -153,7 +146,7 @@ static json_t *row_document(const struct control_run *row)
     json_t *object = json_object();
     bool has_ended = row->ended_ms != 0;
     json_object_set_new(object, "run", row->has_run ? document_hex(&row->run, sizeof row->run) : json_null());
-    json_object_set_new(object, "job", document_text(job_view_short(row->job)));
+    json_object_set_new(object, "job", document_text(name_short_job(row->job)));
     json_object_set_new(object, "due", document_time(row->due_ms));
     if (row->count > 1) {
         json_object_set_new(object, "last_due", document_time(row->last_due_ms));
@@ -194,33 +187,21 @@ static void print_document(const struct list *list, const struct control_reply *
 static int read_request(const struct command_line *line, const struct list *list,
                         struct control_request *request)
 {
-    const char *limit = command_line_find(line, "limit");
     struct typed_time_context context = {list->zone.zone, clock_wall_ms(), TYPED_TIME_PAST};
-    struct typed_time time = {0};
-    int status = option_time(line, "since", &context, &time);
-    if (status != COMMAND_DONE)
-        return status;
-    if (limit && !command_line_parse_count(limit, LIMIT_MAX, &request->limit))
-        return print_usage("--limit %s: write a number from 1 to %d", limit, LIMIT_MAX);
-    request->since_ms = time.ms;
     request->failed = command_line_has(line, "failed");
     request->duplicates = command_line_has(line, "duplicates");
-    return COMMAND_DONE;
-}
-
-static int take_rows(struct client *client, const struct control_request *request, struct list *list)
-{
-    struct control_reply reply;
-    client_send(client, request);
-    while (client_next(client, CONTROL_REPLY_RUN, &reply))
-        keep(list, &reply.is.run);
-    return (int)client->end.exit_status;
+    int status = option_time(line, "since", &context, &request->since_ms);
+    return status == COMMAND_DONE ? option_count(line, "limit", LIMIT_MAX, &request->limit) : status;
 }
 
 static int show(const struct command_line *line, struct client *client, struct control_request *request,
                 struct list *list)
 {
-    int status = take_rows(client, request, list);
+    struct control_reply reply;
+    client_send(client, request);
+    while (client_next(client, CONTROL_REPLY_RUN, &reply))
+        keep(list, &reply.is.run);
+    int status = (int)client->end.exit_status;
     if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
         return client_end(client);
     if (command_line_has(line, "json"))
@@ -241,21 +222,19 @@ static int show(const struct command_line *line, struct client *client, struct c
 static int open_zone(const struct command_line *line, struct session *session, const char *job,
                      struct list *list)
 {
-    struct job_view view = {0};
-    int status =
-        list->has_job ? job_view_open_or_none(&session->client, &session->trust, job, &view) : COMMAND_DONE;
+    const struct job_view *view = &session->view;
+    int status = list->has_job ? session_find_job(session, job) : COMMAND_DONE;
     if (status == COMMAND_DONE)
-        status = job_time_open_zone(line, view.row ? &view.signed_.definition : NULL, &list->zone);
-    if (view.row && view.row->problem[0])
-        list->problem = base_copy_text(view.row->problem);
-    job_view_close(&view);
+        status = job_time_open_zone(line, view->row ? &view->signed_.definition : NULL, &list->zone);
+    if (view->row && view->row->problem[0])
+        list->problem = arena_text(&list->texts, bytes_of_text(view->row->problem));
     return status;
 }
 
 int commands_runs(const struct command_line *line)
 {
     const char *typed = command_line_argument(line, 0);
-    struct session session = {.client = {.socket = -1}};
+    struct session session = {0};
     struct list list = {.has_job = typed != NULL, .texts.ceiling = SIZE_MAX};
     char name[NAME_JOB_ROOM] = "";
     struct control_request request = {.kind = CONTROL_RUNS, .job = name};
@@ -269,6 +248,7 @@ int commands_runs(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = show(line, &session.client, &request, &list);
     session_close(&session);
-    forget(&list);
+    arena_deinit(&list.texts);
+    free(list.rows);
     return status;
 }

@@ -124,7 +124,7 @@ static void print_status_document(const struct control_status *status, uint64_t 
 
 int commands_status(const struct command_line *line)
 {
-    struct client client = {.socket = -1};
+    struct client client = {0};
     struct control_reply reply;
     int status = client_open(line, &client);
     if (status == COMMAND_DONE)
@@ -225,7 +225,7 @@ int commands_members(const struct command_line *line)
 {
     static const char *const HEADINGS[] = {"NAME",  "STATE",    "ADDRESS", "LABELS",
                                            "CLOCK", "CONFINED", "VERSION", ""};
-    struct client client = {.socket = -1};
+    struct client client = {0};
     struct grid grid;
     json_t *items = json_array();
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
@@ -251,13 +251,13 @@ static void print_owner(const struct control_owner *owner)
         size_t used = strlen(keepers);
         snprintf(keepers + used, sizeof keepers - used, "%s%s", i ? ", " : "", owner->keepers[i]);
     }
-    print_line("%s is owned by %s; its records are kept by %s", job_view_short(owner->job),
+    print_line("%s is owned by %s; its records are kept by %s", name_short_job(owner->job),
                owner->owner[0] ? owner->owner : "nobody", keepers[0] ? keepers : "nobody");
 }
 
 int commands_owner(const struct command_line *line)
 {
-    struct client client = {.socket = -1};
+    struct client client = {0};
     struct control_reply reply;
     char name[NAME_JOB_ROOM];
     const char *without[CONTROL_NAME_COUNT_MAX];
@@ -271,7 +271,7 @@ int commands_owner(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = client_ask(&client, &request, CONTROL_REPLY_OWNER, &reply);
     if (status == COMMAND_DONE && command_line_has(line, "json"))
-        document_print(json_pack("{s:o, s:o, s:o}", "job", document_text(job_view_short(reply.is.owner.job)),
+        document_print(json_pack("{s:o, s:o, s:o}", "job", document_text(name_short_job(reply.is.owner.job)),
                                  "owner", document_text_or_null(reply.is.owner.owner), "keepers",
                                  document_texts(reply.is.owner.keepers, reply.is.owner.keeper_count)));
     else if (status == COMMAND_DONE)

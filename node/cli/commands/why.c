@@ -14,6 +14,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/core/calendar/due.h"
+#include "node/core/calendar/text/phrase.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/cause/upstream.h"
 #include "node/io/clock.h"
@@ -24,11 +25,12 @@
 struct why_upstream {
     bool is_found;
     char job[NAME_JOB_ROOM];
-    enum definition_outcome wanted; // what the job waits for
-    enum ledger_status status;      // what it came to; open: nothing yet
+    const char *wanted;        // what the job waits for
+    enum ledger_status status; // what it came to; open: nothing yet
     int64_t due_ms;
     int64_t ended_ms; // 0: it never started, or goes on
     char reason[160]; // "": none
+    char text[256];   // "upstream a ended failed at Sun 02:30:07 (exit 3)"
 };
 
 enum {
@@ -37,40 +39,29 @@ enum {
     FIND_COUNT_MAX = 2000,
 };
 
-struct search {
-    const struct definition_trigger *trigger;
-    const char *job;
-    int64_t at_ms;
-    bool is_exact; // found it due at that very time
-    bool is_found;
-    struct why_upstream last;
-};
-
-static void take_run(struct search *search, const struct control_run *run)
+// The due time of `job` at this instant, or its last one before.
+static struct why_upstream find_run(struct client *client, const char *job, int64_t at_ms)
 {
-    bool is_exact = run->due_ms <= search->at_ms && search->at_ms <= run->last_due_ms;
-    if (run->due_ms > search->at_ms + FIND_AFTER_MS || (search->is_found && (search->is_exact || !is_exact)))
-        return; // rows come newest first
-    search->is_found = true;
-    search->is_exact = is_exact;
-    search->last = (struct why_upstream){.wanted = search->trigger->outcome,
-                                         .status = run->status,
-                                         .due_ms = is_exact ? search->at_ms : run->last_due_ms,
-                                         .ended_ms = run->ended_ms};
-    snprintf(search->last.job, sizeof search->last.job, "%s", search->job);
-    snprintf(search->last.reason, sizeof search->last.reason, "%s", run->reason);
-}
-
-static void ask_runs(struct client *client, struct search *search)
-{
-    const struct control_request request = {.kind = CONTROL_RUNS,
-                                            .job = search->job,
-                                            .since_ms = search->at_ms - FIND_BACK_MS,
-                                            .limit = FIND_COUNT_MAX};
+    const struct control_request request = {
+        .kind = CONTROL_RUNS, .job = job, .since_ms = at_ms - FIND_BACK_MS, .limit = FIND_COUNT_MAX};
     struct control_reply reply;
+    struct why_upstream last = {0};
+    bool has_exact = false;
     client_send(client, &request);
-    while (client_next(client, CONTROL_REPLY_RUN, &reply))
-        take_run(search, &reply.is.run);
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        const struct control_run *run = &reply.is.run;
+        bool is_exact = run->due_ms <= at_ms && at_ms <= run->last_due_ms;
+        if (run->due_ms > at_ms + FIND_AFTER_MS || (last.is_found && (has_exact || !is_exact)))
+            continue; // rows come newest first
+        has_exact = is_exact;
+        last = (struct why_upstream){.is_found = true,
+                                     .status = run->status,
+                                     .due_ms = is_exact ? at_ms : run->last_due_ms,
+                                     .ended_ms = run->ended_ms};
+        snprintf(last.job, sizeof last.job, "%s", job);
+        snprintf(last.reason, sizeof last.reason, "%s", run->reason);
+    }
+    return last;
 }
 
 // When it ended, or was due.
@@ -82,14 +73,12 @@ static int64_t why_upstream_came_ms(const struct why_upstream *upstream)
 static void look_at(struct client *client, const struct definition_trigger *trigger, const char *job,
                     int64_t at_ms, struct why_upstream *best)
 {
-    struct search search = {.trigger = trigger, .job = job, .at_ms = at_ms};
-    ask_runs(client, &search);
-    bool is_kept =
-        search.is_found && (search.last.status == LEDGER_OPEN || !upstream_fits(trigger, search.last.status));
-    if (!is_kept || (best->is_found && why_upstream_came_ms(&search.last) <= why_upstream_came_ms(best)))
-        return;
-    *best = search.last;
-    best->is_found = true;
+    static const char *const WANTED[] = {"ok", "not ok", "in any way"};
+    struct why_upstream last = find_run(client, job, at_ms);
+    bool is_kept = last.is_found && (last.status == LEDGER_OPEN || !upstream_fits(trigger, last.status));
+    last.wanted = WANTED[trigger->outcome];
+    if (is_kept && (!best->is_found || why_upstream_came_ms(&last) > why_upstream_came_ms(best)))
+        *best = last;
 }
 
 // The due time of another job at this instant, or its last one before, if it kept this job from running; of
@@ -98,7 +87,6 @@ static void look_at(struct client *client, const struct definition_trigger *trig
 static void why_upstream_find(struct client *client, const struct definition *definition, int64_t at_ms,
                               struct why_upstream *ret)
 {
-    *ret = (struct why_upstream){0};
     for (size_t i = 0; i < definition->trigger_count; i++) {
         const struct definition_trigger *trigger = &definition->triggers[i];
         for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++)
@@ -107,35 +95,29 @@ static void why_upstream_find(struct client *client, const struct definition *de
     }
 }
 
-// "upstream a ended failed at Sun 02:30:07 (exit 3)"
-static void why_upstream_text(const struct why_upstream *upstream, const struct zone_file *zone, char *out,
-                              size_t size)
+static void describe_upstream(struct why_upstream *upstream, const struct zone_file *zone)
 {
     const char *reason = upstream->reason;
     int64_t at_ms = upstream->ended_ms ? upstream->ended_ms : upstream->due_ms;
-    snprintf(out, size, "upstream %s %s %s%s%s%s%s%s", job_view_short(upstream->job),
-             upstream->ended_ms                ? "ended"
-             : upstream->status == LEDGER_OPEN ? "is"
-                                               : "was",
-             ledger_status_text(upstream->status), upstream->ended_ms ? " at " : ", due ",
-             local_time_exact(zone->zone, at_ms, clock_wall_ms()).text, reason[0] ? " (" : "", reason,
-             reason[0] ? ")" : "");
-}
-
-static const char *why_upstream_wanted(const struct why_upstream *upstream)
-{
-    static const char *const WORDS[] = {"ok", "not ok", "in any way"};
-    return WORDS[upstream->wanted];
+    struct phrase phrase;
+    phrase_init(&phrase, upstream->text, sizeof upstream->text);
+    phrase_add(&phrase, "upstream %s %s %s%s%s%s%s%s", name_short_job(upstream->job),
+               upstream->ended_ms                ? "ended"
+               : upstream->status == LEDGER_OPEN ? "is"
+                                                 : "was",
+               ledger_status_text(upstream->status), upstream->ended_ms ? " at " : ", due ",
+               local_time_exact(zone->zone, at_ms, clock_wall_ms()).text, reason[0] ? " (" : "", reason,
+               reason[0] ? ")" : "");
 }
 
 static json_t *why_upstream_document(const struct why_upstream *upstream)
 {
     if (!upstream->is_found)
         return json_null();
-    return json_pack("{s:o, s:o, s:s, s:o, s:o, s:o}", "job", document_text(job_view_short(upstream->job)),
-                     "outcome", document_outcome(upstream->status), "wanted", why_upstream_wanted(upstream),
-                     "due", document_time(upstream->due_ms), "ended", document_time(upstream->ended_ms),
-                     "reason", document_text_or_null(upstream->reason));
+    return json_pack("{s:o, s:o, s:s, s:o, s:o, s:o}", "job", document_text(name_short_job(upstream->job)),
+                     "outcome", document_outcome(upstream->status), "wanted", upstream->wanted, "due",
+                     document_time(upstream->due_ms), "ended", document_time(upstream->ended_ms), "reason",
+                     document_text_or_null(upstream->reason));
 }
 
 // ---- the story ----
@@ -199,7 +181,7 @@ static void print_times_around(const struct telling *telling, const char *asked)
 {
     const struct control_why *why = &telling->why;
     print_line(
-        "%s was not due %s (%s); before that: %s, after that: %s", job_view_short(why->job), asked,
+        "%s was not due %s (%s); before that: %s, after that: %s", name_short_job(why->job), asked,
         telling->zone.name,
         why->before_ms ? local_time_short(telling->zone.zone, why->before_ms, telling->now_ms).text : "never",
         why->after_ms ? local_time_short(telling->zone.zone, why->after_ms, telling->now_ms).text : "never");
@@ -215,14 +197,12 @@ static bool is_without_times(const struct telling *telling)
 
 static void print_not_due(const struct telling *telling)
 {
-    const char *job = job_view_short(telling->why.job);
-    char upstream[256];
+    const char *job = name_short_job(telling->why.job);
     struct buffer waits = {0};
     struct print_text asked = local_time_short(telling->zone.zone, telling->why.due_ms, telling->now_ms);
     if (telling->upstream.is_found) {
-        why_upstream_text(&telling->upstream, &telling->zone, upstream, sizeof upstream);
-        print_line("%s did not run: %s; %s runs after it ends %s", job, upstream, job,
-                   why_upstream_wanted(&telling->upstream));
+        print_line("%s did not run: %s; %s runs after it ends %s", job, telling->upstream.text, job,
+                   telling->upstream.wanted);
     } else if (is_without_times(telling)) {
         print_line("nobody here can tell when %s is due", job);
     } else if (has_calendar(telling->definition)) {
@@ -235,17 +215,6 @@ static void print_not_due(const struct telling *telling)
     buffer_deinit(&waits);
 }
 
-// What came after the due time that is told.
-static void print_since(const struct telling *telling)
-{
-    char upstream[256];
-    if (!telling->upstream.is_found)
-        return;
-    why_upstream_text(&telling->upstream, &telling->zone, upstream, sizeof upstream);
-    print_line("since then: %s; %s runs after it ends %s", upstream, job_view_short(telling->why.job),
-               why_upstream_wanted(&telling->upstream));
-}
-
 static void print_head(const struct telling *telling)
 {
     const struct control_why *why = &telling->why;
@@ -255,18 +224,33 @@ static void print_head(const struct telling *telling)
         terminal_has_colour(stdout) ? terminal_colour_of(why->status) : TERMINAL_PLAIN;
     printf("%s%s%s", terminal_start(colour), ledger_status_text(why->status), terminal_reset(colour));
     print_line("%s%s%s%s  (%s, due %s%s%s%s%s)", why->reason[0] ? ": " : "", why->reason,
-               why->node[0] ? ", on " : "", why->node, job_view_short(why->job), due.text, is_utc ? "" : ", ",
+               why->node[0] ? ", on " : "", why->node, name_short_job(why->job), due.text, is_utc ? "" : ", ",
                is_utc ? "" : telling->zone.name, why->trigger_text[0] ? " by " : "", why->trigger_text);
+}
+
+static void print_screen(const struct telling *telling)
+{
+    const struct control_why *why = &telling->why;
+    if (telling->note[0])
+        print_line("%s", telling->note);
+    if (why->is_due)
+        print_head(telling);
+    else
+        print_not_due(telling);
+    if (!why->is_due && strcmp(why->reason, "it was not due then") != 0)
+        print_line("%s", why->reason);
+    if (why->is_due && telling->upstream.is_found)
+        print_line("since then: %s; %s runs after it ends %s", telling->upstream.text,
+                   name_short_job(why->job), telling->upstream.wanted);
+    if (grid_row_count(&telling->grid))
+        grid_print(&telling->grid, stdout);
 }
 
 static void print_document(struct telling *telling, const struct control_reply *end)
 {
     const struct control_why *why = &telling->why;
     json_t *object = json_object();
-    char upstream[256];
-    if (telling->upstream.is_found)
-        why_upstream_text(&telling->upstream, &telling->zone, upstream, sizeof upstream);
-    json_object_set_new(object, "job", document_text(job_view_short(why->job)));
+    json_object_set_new(object, "job", document_text(name_short_job(why->job)));
     json_object_set_new(object, "due", document_time(why->due_ms));
     json_object_set_new(object, "zone", document_text(telling->zone.name));
     json_object_set_new(object, "note", document_text_or_null(telling->note));
@@ -274,9 +258,10 @@ static void print_document(struct telling *telling, const struct control_reply *
     json_object_set_new(object, "before", document_time(why->before_ms));
     json_object_set_new(object, "after", document_time(why->after_ms));
     json_object_set_new(object, "outcome", why->is_due ? document_outcome(why->status) : json_null());
-    json_object_set_new(
-        object, "reason",
-        document_text_or_null(telling->upstream.is_found && !why->is_due ? upstream : why->reason));
+    json_object_set_new(object, "reason",
+                        document_text_or_null(telling->upstream.is_found && !why->is_due
+                                                  ? telling->upstream.text
+                                                  : why->reason));
     json_object_set_new(object, "upstream", why_upstream_document(&telling->upstream));
     json_object_set_new(object, "owner", document_text_or_null(why->owner));
     json_object_set_new(object, "node", document_text_or_null(why->node));
@@ -307,20 +292,12 @@ static int tell(struct client *client, const struct control_request *request, st
     if (telling->why.is_due &&
         (telling->is_asked || why_upstream_came_ms(&telling->upstream) <= telling->why.due_ms))
         telling->upstream.is_found = false;
-    if (telling->note[0] && !telling->is_json)
-        print_line("%s", telling->note);
+    if (telling->upstream.is_found)
+        describe_upstream(&telling->upstream, &telling->zone);
     if (telling->is_json)
         print_document(telling, &client->end);
-    else if (telling->why.is_due)
-        print_head(telling);
     else
-        print_not_due(telling);
-    if (!telling->is_json && !telling->why.is_due && strcmp(telling->why.reason, "it was not due then") != 0)
-        print_line("%s", telling->why.reason);
-    if (!telling->is_json && telling->why.is_due)
-        print_since(telling);
-    if (!telling->is_json && grid_row_count(&telling->grid))
-        grid_print(&telling->grid, stdout);
+        print_screen(telling);
     return client_end(client);
 }
 
@@ -344,12 +321,11 @@ static int read_time(const struct command_line *line, struct telling *telling, i
 static int ask(const struct command_line *line, const char *job, struct telling *telling)
 {
     struct session session;
-    struct job_view view = {0};
     struct control_request request = {.kind = CONTROL_WHY, .job = job};
     int status = session_open(line, &session);
     if (status == COMMAND_DONE)
-        status = job_view_open_or_none(&session.client, &session.trust, job, &view);
-    telling->definition = view.row ? &view.signed_.definition : NULL;
+        status = session_find_job(&session, job);
+    telling->definition = session.view.row ? &session.view.signed_.definition : NULL;
     if (status == COMMAND_DONE)
         status = job_time_open_zone(line, telling->definition, &telling->zone);
     if (status == COMMAND_DONE)
@@ -359,7 +335,6 @@ static int ask(const struct command_line *line, const char *job, struct telling 
                           request.at_ms ? request.at_ms : telling->now_ms, &telling->upstream);
     if (status == COMMAND_DONE)
         status = tell(&session.client, &request, telling);
-    job_view_close(&view);
     session_close(&session);
     return status;
 }

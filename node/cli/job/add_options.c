@@ -46,17 +46,6 @@ static const struct group GROUPS[] = {
     {"retry", {{"retry", "times"}, {"retry-delay", "delay"}}},
 };
 
-// The zone that times are typed in. False: it cannot be had, which is said when the zone itself is read.
-static bool open_zone(const struct command_line *line, struct zone_file *ret_zone)
-{
-    const char *name = command_line_find(line, "zone");
-    char why[160];
-    if (name && strcmp(name, "local") != 0)
-        return zone_file_open(name, ret_zone, why) == 0;
-    zone_file_open_local(ret_zone);
-    return true;
-}
-
 struct time_of_option {
     const struct command_line *line;
     const char *option;
@@ -70,16 +59,14 @@ static const char *settle(const struct time_of_option *of, const char *text, int
     struct zone_file zone;
     struct typed_time time;
     struct trigger_error error;
-    char note[TYPED_TIME_NOTE_ROOM], written[INSTANT_TEXT_SIZE];
+    char why[ZONE_FILE_WHY_ROOM], note[TYPED_TIME_NOTE_ROOM], written[INSTANT_TEXT_SIZE];
     *ret_ms = 0;
-    if (!open_zone(of->line, &zone))
-        return text;
+    if (!zone_file_open_typed(command_line_find(of->line, "zone"), &zone, why))
+        return text; // that is said when the zone itself is read
     struct typed_time_context context = {zone.zone, now_ms, TYPED_TIME_FUTURE};
-    bool is_read = typed_time_parse(text, &context, &time, &error);
-    if (is_read)
-        typed_time_note(&time, zone.zone, note);
-    if (!is_read)
+    if (!typed_time_parse(text, &context, &time, &error))
         return text;
+    typed_time_note(&time, zone.zone, note);
     if (note[0])
         print_notice("--%s %s: %s", of->option, text, note);
     *ret_ms = time.ms;
@@ -143,9 +130,8 @@ static void add_list(const struct command_line *line, const char *option, struct
         job_file_set(arena, map, option, list);
 }
 
-// --where K=V, --env K=V.
-static int add_pairs(const struct command_line *line, const char *option, struct arena *arena,
-                     struct job_file_node *map)
+int add_options_pairs(const struct command_line *line, const char *option, struct arena *arena,
+                      struct job_file_node *map)
 {
     struct job_file_node *pairs = job_file_map(arena);
     const char *text;
@@ -257,9 +243,9 @@ int add_options_read(const struct command_line *line, struct arena *arena, struc
     add_catch_up(line, arena, map);
     int status = check_groups(line);
     if (status == COMMAND_DONE)
-        status = add_pairs(line, "where", arena, map);
+        status = add_options_pairs(line, "where", arena, map);
     if (status == COMMAND_DONE)
-        status = add_pairs(line, "env", arena, map);
+        status = add_options_pairs(line, "env", arena, map);
     return status == COMMAND_DONE ? add_command(line, arena, map) : status;
 }
 

@@ -12,6 +12,10 @@
 int add_options_read(const struct command_line *line, struct arena *arena,
                      struct job_file_node *map) WARN_UNUSED;
 
+// Every --OPTION K=V as a map under the key `option`, where there is one. A command_status, said on stderr.
+int add_options_pairs(const struct command_line *line, const char *option, struct arena *arena,
+                      struct job_file_node *map) WARN_UNUSED;
+
 // Says what the schema refuses; returns COMMAND_USAGE.
 int add_options_refuse(const struct job_file_error *error);
 

@@ -204,11 +204,11 @@ static bool set_zone(struct crontab_import *import, const struct crontab_import_
 {
     const char *zone = crontab_setting(item, "CRON_TZ");
     struct zone_file file;
-    char why[160];
+    char why[ZONE_FILE_WHY_ROOM];
     definition->zone = zone ? zone : source->zone;
     if (!zone)
         return true;
-    if (zone_file_open(zone, &file, why) == 0)
+    if (zone_file_open(zone, &file, why))
         return true;
     char reason[CRONTAB_REASON_ROOM];
     snprintf(reason, sizeof reason, "CRON_TZ=%.60s: %s", zone, why);
@@ -317,7 +317,7 @@ static bool judge_setting(const struct crontab_setting *setting, char ret_why[CR
     static const char *const FIXED[] = {"LOGNAME", "USER"};
     const char *name = setting->name, *value = setting->value, *why = "";
     struct zone_file zone;
-    char unknown[160];
+    char unknown[ZONE_FILE_WHY_ROOM];
     if (is_one_of(name, MAIL, COUNT_OF(MAIL)) && value[0])
         why = "katydid keeps output instead of mailing it (`katydid logs`); to be told of failures add a job "
               "after: {job: \"*\", outcome: not-ok}";
@@ -332,7 +332,7 @@ static bool judge_setting(const struct crontab_setting *setting, char ret_why[CR
     else if (strcmp(name, "SHELL") == 0 && !value[0])
         why = "a shell is missing; the jobs below are left as well";
     snprintf(ret_why, CRONTAB_REASON_ROOM, "%s", why);
-    if (strcmp(name, "CRON_TZ") == 0 && zone_file_open(value, &zone, unknown) != 0)
+    if (strcmp(name, "CRON_TZ") == 0 && !zone_file_open(value, &zone, unknown))
         snprintf(ret_why, CRONTAB_REASON_ROOM, "%s; the jobs below are left as well", unknown);
     return !ret_why[0];
 }

@@ -18,13 +18,13 @@ enum {
 
 static bool read_zone(struct job_reading *reading, const struct job_file_node *node)
 {
-    char why[160];
+    char why[ZONE_FILE_WHY_ROOM];
     if (!job_value_text(&reading->value, node, ZONE_FILE_NAME_ROOM - 1, &reading->definition->zone))
         return false;
     reading->job->has_zone = true;
     if (strcmp(node->text, "local") == 0)
         return true;
-    return zone_file_open(node->text, &reading->zone, why) == 0 ||
+    return zone_file_open(node->text, &reading->zone, why) ||
            job_file_refuse(reading->value.error, node->place, "`%.60s`: %s", node->text, why);
 }
 
@@ -436,10 +436,10 @@ static bool fill_user(struct job_reading *reading, const struct job_file_node *m
 // Times that are read need a zone before the key `zone` has been seen.
 static void begin_zone(struct job_reading *reading)
 {
-    char why[160];
+    char why[ZONE_FILE_WHY_ROOM];
     const char *zone = reading->context->zone ? reading->context->zone : "UTC";
     reading->definition->zone = zone;
-    if (zone_file_open(zone, &reading->zone, why)) {
+    if (!zone_file_open(zone, &reading->zone, why)) {
         reading->zone = (struct zone_file){"UTC", zone_utc()};
         reading->definition->zone = "UTC";
     }

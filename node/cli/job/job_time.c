@@ -15,17 +15,16 @@ int job_time_open_zone(const struct command_line *line, const struct definition 
                        struct zone_file *ret_zone)
 {
     const char *typed = command_line_find(line, "zone");
-    char why[160];
-    if (typed && strcmp(typed, "local") != 0)
-        return zone_file_open(typed, ret_zone, why) ? print_usage("--zone %s: %s", typed, why) : COMMAND_DONE;
-    bool is_local = typed || !definition || strcmp(definition->zone, "local") == 0;
-    if (!is_local && zone_file_open(definition->zone, ret_zone, why) == 0)
-        return COMMAND_DONE;
-    zone_file_open_local(ret_zone);
-    if (!is_local)
+    char why[ZONE_FILE_WHY_ROOM];
+    if (typed || !definition)
+        return zone_file_open_typed(typed, ret_zone, why) ? COMMAND_DONE
+                                                          : print_usage("--zone %s: %s", typed, why);
+    if (!zone_file_open_typed(definition->zone, ret_zone, why)) {
+        *ret_zone = zone_file_local();
         print_notice("zone %s: %s; times are those of %s", definition->zone, why, ret_zone->name);
-    else if (!typed && definition)
+    } else if (strcmp(definition->zone, "local") == 0) {
         print_notice("zone local: each node goes by its own clock; times are those of %s", ret_zone->name);
+    }
     return COMMAND_DONE;
 }
 

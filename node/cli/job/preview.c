@@ -16,25 +16,6 @@ enum {
     LOOKS_MAX = 20000, // blackouts and due times that are looked at in search of one outside
 };
 
-static int open_zone(const char *zone, struct preview *preview, struct preview_error *error)
-{
-    char why[160];
-    if (!zone || strcmp(zone, "local") == 0) {
-        zone_file_open_local(&preview->zone);
-    } else if (zone_file_open(zone, &preview->zone, why)) {
-        error->error.column = 0;
-        snprintf(error->error.text, sizeof error->error.text, "%s", why);
-        return PREVIEW_BAD_ZONE;
-    }
-    return 0;
-}
-
-static void keep(struct preview *preview, struct due *due)
-{
-    preview->dues = base_resize(preview->dues, preview->due_count + 1, sizeof(struct due *));
-    preview->dues[preview->due_count++] = due;
-}
-
 int preview_open_cron(const char *expression, const char *zone, struct preview *ret,
                       struct preview_error *ret_error)
 {
@@ -62,23 +43,28 @@ int preview_open_definition(const struct definition *definition, const char *zon
                             struct preview_error *ret_error)
 {
     struct definition begun = *definition;
+    char why[ZONE_FILE_WHY_ROOM];
     *ret = (struct preview){0};
     *ret_error = (struct preview_error){0};
     if (begun.due_count && !begun.since) // not signed yet: the count of its due times begins now
         begun.since = stamp_of_wall_ms(clock_wall_ms());
-    int outcome = open_zone(zone ? zone : definition->zone, ret, ret_error);
-    for (size_t i = 0; outcome == 0 && i < definition->trigger_count; i++) {
+    if (!zone_file_open_typed(zone ? zone : definition->zone, &ret->zone, why)) {
+        (void)trigger_error_set(&ret_error->error, 0, "%s", why);
+        return PREVIEW_BAD_ZONE;
+    }
+    ret->dues = base_alloc(definition->trigger_count + 1, sizeof(struct due *));
+    for (size_t i = 0; i < definition->trigger_count; i++) {
         struct due *due;
         ret_error->index = i;
         int opened = due_open(&begun, i, ret->zone.zone, &due, &ret_error->error);
+        if (opened == DUE_REFUSED) {
+            preview_close(ret);
+            return PREVIEW_BAD_TRIGGER;
+        }
         if (opened == 0)
-            keep(ret, due);
-        else if (opened == DUE_REFUSED)
-            outcome = PREVIEW_BAD_TRIGGER;
+            ret->dues[ret->due_count++] = due;
     }
-    if (outcome)
-        preview_close(ret);
-    return outcome;
+    return 0;
 }
 
 void preview_close(struct preview *preview)

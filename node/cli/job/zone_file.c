@@ -11,10 +11,6 @@
 #include "node/core/calendar/zone_link.h"
 #include "node/io/zone_source.h"
 
-enum {
-    WHY_ROOM = 160,
-};
-
 #define ZONE_DIRECTORY "/usr/share/zoneinfo"
 
 // A relative path that cannot lead out of the zone directory.
@@ -36,18 +32,17 @@ static int read_all(const char *name, struct buffer *out)
     return error;
 }
 
-static int refuse(const char *name, int error, int outcome, char ret_why[WHY_ROOM])
+static bool refuse(const char *name, int error, int outcome, char ret_why[ZONE_FILE_WHY_ROOM])
 {
-    if (error == -ENOENT || error == -ENOTDIR || error == -EISDIR) {
-        bool has_data = access(ZONE_DIRECTORY "/Europe/Berlin", F_OK) == 0;
-        snprintf(ret_why, WHY_ROOM, "%s",
-                 has_data ? "unknown time zone here; see " ZONE_DIRECTORY " or write UTC"
-                          : "this machine knows no time zones; install tzdata, or write UTC");
-        return ZONE_FILE_UNKNOWN;
-    }
-    snprintf(ret_why, WHY_ROOM, "%s/%s: %s", ZONE_DIRECTORY, name,
-             error ? strerror(-error) : zone_outcome_text(outcome));
-    return ZONE_FILE_UNREADABLE;
+    if (error != -ENOENT && error != -ENOTDIR && error != -EISDIR)
+        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "%s/%s: %s", ZONE_DIRECTORY, name,
+                 error ? strerror(-error) : zone_outcome_text(outcome));
+    else if (access(ZONE_DIRECTORY "/Europe/Berlin", F_OK) == 0)
+        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "unknown time zone here; see " ZONE_DIRECTORY " or write UTC");
+    else
+        snprintf(ret_why, ZONE_FILE_WHY_ROOM,
+                 "this machine knows no time zones; install tzdata, or write UTC");
+    return false;
 }
 
 struct known {
@@ -74,18 +69,19 @@ static struct zone_file keep(const char *name, const struct zone *zone)
     return known->file;
 }
 
-int zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[WHY_ROOM])
+bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
 {
     struct buffer bytes = {0};
     struct zone *zone = NULL;
     const struct known *known = find(name);
     if (known || strcmp(name, "UTC") == 0) {
         *ret_zone = known ? known->file : (struct zone_file){"UTC", zone_utc()};
-        return 0;
+        return true;
     }
     if (!is_zone_name(name)) {
-        snprintf(ret_why, WHY_ROOM, "not the name of a time zone; write one like Europe/Berlin or UTC");
-        return ZONE_FILE_UNKNOWN;
+        snprintf(ret_why, ZONE_FILE_WHY_ROOM,
+                 "not the name of a time zone; write one like Europe/Berlin or UTC");
+        return false;
     }
     int error = read_all(name, &bytes);
     int outcome = error ? 0 : zone_decode(buffer_view(&bytes), &zone);
@@ -96,7 +92,7 @@ int zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[WH
         return refuse(name, error, outcome, ret_why);
     else
         *ret_zone = keep(name, zone);
-    return 0;
+    return true;
 }
 
 // /etc/localtime is a link into the zone directory; the rest of the path is the name.
@@ -114,18 +110,26 @@ static bool linked_name(char out[ZONE_FILE_NAME_ROOM])
     return length > 0 && length < ZONE_FILE_NAME_ROOM;
 }
 
-void zone_file_open_local(struct zone_file *ret_zone)
+struct zone_file zone_file_local(void)
 {
-    char name[ZONE_FILE_NAME_ROOM], why[WHY_ROOM];
+    struct zone_file zone;
+    char name[ZONE_FILE_NAME_ROOM], why[ZONE_FILE_WHY_ROOM];
     const char *chosen = getenv("TZ");
     if (chosen && *chosen)
         chosen += *chosen == ':';
     else
         chosen = linked_name(name) ? name : "UTC";
-    if (zone_link_is_utc(chosen))
-        chosen = "UTC";
-    if (zone_file_open(chosen, ret_zone, why) != 0)
-        *ret_zone = (struct zone_file){"UTC", zone_utc()};
+    if (zone_link_is_utc(chosen) || !zone_file_open(chosen, &zone, why))
+        return (struct zone_file){"UTC", zone_utc()};
+    return zone;
+}
+
+bool zone_file_open_typed(const char *name, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
+{
+    if (name && strcmp(name, "local") != 0)
+        return zone_file_open(name, ret_zone, ret_why);
+    *ret_zone = zone_file_local();
+    return true;
 }
 
 const char *zone_file_city(const struct zone_file *zone)

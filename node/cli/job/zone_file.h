@@ -10,6 +10,7 @@
 
 enum {
     ZONE_FILE_NAME_ROOM = 64,
+    ZONE_FILE_WHY_ROOM = 160,
 };
 
 struct zone_file {
@@ -17,15 +18,15 @@ struct zone_file {
     const struct zone *zone;        // lives as long as the command
 };
 
-enum {
-    ZONE_FILE_UNKNOWN = 1, // no such name here; ret_why says so
-    ZONE_FILE_UNREADABLE,  // it is there and cannot be used
-};
-
-// "UTC" is always known. ret_why gets one sentence part on failure. 0, or one of the above.
-int zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[160]) WARN_UNUSED;
+// "UTC" is always known. False: there is none of this name here, or it cannot be used; ret_why says which, in
+// a part of a sentence.
+bool zone_file_open(const char *name, struct zone_file *ret_zone,
+                    char ret_why[ZONE_FILE_WHY_ROOM]) WARN_UNUSED;
+// The same, but NULL and "local" mean this machine's own.
+bool zone_file_open_typed(const char *name, struct zone_file *ret_zone,
+                          char ret_why[ZONE_FILE_WHY_ROOM]) WARN_UNUSED;
 // This machine's own: $TZ, else /etc/localtime, else UTC. Cannot fail: what cannot be read is UTC.
-void zone_file_open_local(struct zone_file *ret_zone);
+struct zone_file zone_file_local(void);
 
 // "Berlin" of "Europe/Berlin".
 const char *zone_file_city(const struct zone_file *zone);
