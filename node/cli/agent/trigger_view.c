@@ -195,12 +195,16 @@ static void explain_file(const struct definition_trigger *trigger, struct phrase
 }
 
 static void explain_calendar(const struct definition *definition, size_t index, const struct zone *zone,
-                             char *out)
+                             struct phrase *phrase)
 {
+    const struct definition_trigger *trigger = &definition->triggers[index];
     struct trigger_error error;
     struct due *due;
-    if (due_open(definition, index, zone, &due, &error) == 0) {
-        trigger_explain(due_trigger(due), definition->zone, out);
+    if (trigger->kind == DEFINITION_EVERY && trigger->from_end) {
+        phrase_add_duration(phrase, trigger->period_ms);
+        phrase_add(phrase, " after the end of the run before");
+    } else if (due_open(definition, index, zone, &due, &error) == 0) {
+        trigger_explain(due_trigger(due), definition->zone, phrase->text);
         due_free(due);
     }
 }
@@ -212,17 +216,10 @@ void trigger_view_explain(const struct definition *definition, size_t index, con
     struct phrase phrase;
     phrase_init(&phrase, out, EXPLAIN_TEXT_SIZE);
     switch (trigger->kind) {
-    case DEFINITION_EVERY:
-        if (trigger->from_end) {
-            phrase_add_duration(&phrase, trigger->period_ms);
-            phrase_add(&phrase, " after the end of the run before");
-            return;
-        }
-        explain_calendar(definition, index, zone, out);
-        return;
     case DEFINITION_CRON:
+    case DEFINITION_EVERY:
     case DEFINITION_AT:
-        explain_calendar(definition, index, zone, out);
+        explain_calendar(definition, index, zone, &phrase);
         return;
     case DEFINITION_EVENT:
         explain_event(trigger, &phrase);

@@ -1,6 +1,7 @@
 #include "node/cli/job/add_options.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/job/job_plain.h"
@@ -12,29 +13,27 @@
 #include "node/core/calendar/trigger_error.h"
 #include "node/io/clock.h"
 
-// Options that hold one value each, and their keys in a job file; beside those of job_plain.h.
-static const struct {
+// Options and their keys in a job file; beside those of job_plain.h.
+struct named {
     const char *option;
     const char *key;
-} PLAIN[] = {
+};
+
+// One value each.
+static const struct named PLAIN[] = {
     {"expires", "expires"},     {"zone", "zone"},   {"boot", "boot"},   {"not-before", "not_before"},
     {"not-after", "not_after"}, {"count", "count"}, {"shell", "shell"}, {"stdin", "stdin"},
 };
 
 // Lists and maps: repeated options, or several under one key.
-static const struct {
-    const char *option;
-    const char *key;
-} JOINED[] = {{"cron", "cron"},         {"at", "at"},         {"where", "where"},      {"env", "env"},
-              {"blackout", "blackout"}, {"member", "member"}, {"catch-up", "catch_up"}};
+static const struct named JOINED[] = {
+    {"cron", "cron"},         {"at", "at"},         {"where", "where"},      {"env", "env"},
+    {"blackout", "blackout"}, {"member", "member"}, {"catch-up", "catch_up"}};
 
 // Options that are keys of one map, under the key of the first.
 struct group {
-    const char *key; // of the job
-    struct {
-        const char *option;
-        const char *key; // in the map
-    } parts[4];
+    const char *key;       // of the job
+    struct named parts[4]; // with their keys in the map
 };
 static const struct group GROUPS[] = {
     {"event",
@@ -90,7 +89,6 @@ static const char *settle_blackout(const struct command_line *line, const char *
     int64_t now_ms = clock_wall_ms(), from_ms, to_ms;
     uint64_t length_ms;
     struct trigger_error error;
-    struct buffer both = {0};
     if (!word)
         return text;
     from = arena_text(arena, bytes_of(text, (size_t)(word - text)));
@@ -106,16 +104,14 @@ static const char *settle_blackout(const struct command_line *line, const char *
     }
     if (!from_ms || !to)
         return text;
-    buffer_add_text(&both, from);
-    buffer_add_text(&both, " until ");
-    buffer_add_text(&both, to);
-    text = arena_text(arena, buffer_view(&both));
-    buffer_deinit(&both);
+    char *both = print_new("%s until %s", from, to);
+    text = arena_text(arena, bytes_of_text(both));
+    free(both);
     return text;
 }
 
-static void add_list(const struct command_line *line, const char *option, struct arena *arena,
-                     struct job_file_node *map)
+// Every value of a repeatable option.
+static struct job_file_node *list_of(const struct command_line *line, const char *option, struct arena *arena)
 {
     struct job_file_node *list = job_file_list(arena);
     const char *text;
@@ -126,8 +122,7 @@ static void add_list(const struct command_line *line, const char *option, struct
             text = settle_blackout(line, text, arena);
         job_file_append(arena, list, job_file_scalar(arena, text));
     }
-    if (list->count)
-        job_file_set(arena, map, option, list);
+    return list;
 }
 
 int add_options_pairs(const struct command_line *line, const char *option, struct arena *arena,
@@ -154,10 +149,7 @@ static void add_group(const struct command_line *line, const struct group *group
     if (!command_line_has(line, group->parts[0].option))
         return;
     for (size_t i = 0; i < COUNT_OF(group->parts) && group->parts[i].option; i++) {
-        struct job_file_node *list = job_file_list(arena);
-        const char *text;
-        for (size_t k = 0; (text = command_line_find_nth(line, group->parts[i].option, k)); k++)
-            job_file_append(arena, list, job_file_scalar(arena, text));
+        struct job_file_node *list = list_of(line, group->parts[i].option, arena);
         if (list->count)
             job_file_set(arena, keys, group->parts[i].key, list->count == 1 ? list->items[0] : list);
     }
@@ -218,6 +210,7 @@ static int add_command(const struct command_line *line, struct arena *arena, str
 
 int add_options_read(const struct command_line *line, struct arena *arena, struct job_file_node *map)
 {
+    static const char *const LISTS[] = {"cron", "at", "blackout", "member"};
     arena->ceiling = SIZE_MAX; // the size of argv bounds it
     for (size_t i = 0; i < COUNT_OF(PLAIN); i++) {
         bool is_flag = strcmp(PLAIN[i].option, "boot") == 0;
@@ -234,10 +227,9 @@ int add_options_read(const struct command_line *line, struct arena *arena, struc
         if (text)
             job_file_set(arena, map, job_plain_get(i)->key, job_file_scalar(arena, text));
     }
-    add_list(line, "cron", arena, map);
-    add_list(line, "at", arena, map);
-    add_list(line, "blackout", arena, map);
-    add_list(line, "member", arena, map);
+    for (size_t i = 0; i < COUNT_OF(LISTS); i++)
+        if (command_line_has(line, LISTS[i]))
+            job_file_set(arena, map, LISTS[i], list_of(line, LISTS[i], arena));
     for (size_t i = 0; i < COUNT_OF(GROUPS); i++)
         add_group(line, &GROUPS[i], arena, map);
     add_catch_up(line, arena, map);

@@ -129,7 +129,7 @@ static void read_command(struct arena *arena, struct crontab_item *item, const c
     }
     if (input && end > input && end[-1] != '\n') // cron ends the last line too
         *end++ = '\n';
-    item->command = out;
+    item->command = arena_text(arena, bytes_of(out, (size_t)(trim_end(out, out + strlen(out)) - out)));
     item->input = input && *input ? input : NULL;
 }
 
@@ -148,10 +148,6 @@ static bool read_job(struct arena *arena, struct crontab_item *item, const char 
     if (!*text)
         return refuse(item, text, "there is no command behind the time fields");
     read_command(arena, item, text);
-    item->command = arena_text(
-        arena,
-        bytes_of(item->command,
-                 (size_t)(trim_end(item->command, item->command + strlen(item->command)) - item->command)));
     item->kind = CRONTAB_JOB;
     return *item->command ? true : refuse(item, text, "the command is empty");
 }

@@ -64,10 +64,13 @@ static void map_line(struct crontab_import *import, const struct crontab_import_
     print_append(&import->map, "\n    -> %s\n", became);
 }
 
-static void leave(struct crontab_import *import, const struct crontab_import_source *source,
-                  const struct crontab_item *item, const char *why)
+// Returns false.
+PRINTF_LIKE(4, 5)
+static bool leave(struct crontab_import *import, const struct crontab_import_source *source,
+                  const struct crontab_item *item, const char *format, ...)
 {
-    char became[CRONTAB_REASON_ROOM + 64];
+    char why[CRONTAB_REASON_ROOM], became[CRONTAB_REASON_ROOM + 64];
+    FORMAT_TEXT(why, format);
     if (item->column)
         snprintf(became, sizeof became, "not carried over: column %zu: %s", item->column, why);
     else
@@ -77,6 +80,7 @@ static void leave(struct crontab_import *import, const struct crontab_import_sou
     add_comment(&import->yaml, shorten(import, item->text));
     buffer_add_text(&import->yaml, "\n");
     import->left_count++;
+    return false;
 }
 
 // A folder whose programs run one after another stays one job: so what is put there later runs as well.
@@ -124,25 +128,33 @@ static void give_name(struct crontab_import *import, const char *hint, const cha
     snprintf(ret_name, NAME_ROOM, "%s", base);
     for (size_t i = 2; is_given(import, ret_name); i++)
         snprintf(ret_name, NAME_ROOM, "%.55s-%zu", base, i);
-    GROW(import->names, import->name_count + 1, import->name_capacity);
-    memcpy(import->names[import->name_count++], ret_name, NAME_ROOM);
+    memcpy(APPEND(import->names, import->name_count, import->name_capacity), ret_name, NAME_ROOM);
 }
 
 // ---- one job ----
 
 // Settings that cron itself uses, or that every process has anyway.
+static const char *const USED[] = {"SHELL", "CRON_TZ", "HOME", NULL};
+static const char *const MAIL[] = {"MAILTO", "MAILFROM", "CONTENT_TYPE", "CONTENT_TRANSFER_ENCODING", NULL};
+static const char *const ANACRON[] = {"RANDOM_DELAY", "START_HOURS_RANGE", NULL};
+static const char *const FIXED[] = {"LOGNAME", "USER", NULL};
+
+static bool is_one_of(const char *name, const char *const *names)
+{
+    while (*names && strcmp(*names, name) != 0)
+        names++;
+    return *names != NULL;
+}
+
+static bool is_ours(const char *name)
+{
+    return strcmp(name, "KATYDID") == 0 || strncmp(name, "KATYDID_", strlen("KATYDID_")) == 0;
+}
+
 static bool is_for_cron(const char *name)
 {
-    static const char *const NAMES[] = {"MAILTO",       "MAILFROM",
-                                        "SHELL",        "CRON_TZ",
-                                        "HOME",         "LOGNAME",
-                                        "USER",         "KATYDID",
-                                        "CONTENT_TYPE", "CONTENT_TRANSFER_ENCODING",
-                                        "RANDOM_DELAY", "START_HOURS_RANGE"};
-    for (size_t i = 0; i < COUNT_OF(NAMES); i++)
-        if (strcmp(NAMES[i], name) == 0)
-            return true;
-    return strncmp(name, "KATYDID_", 8) == 0;
+    return is_one_of(name, USED) || is_one_of(name, MAIL) || is_one_of(name, ANACRON) ||
+           is_one_of(name, FIXED) || is_ours(name);
 }
 
 static bool set_environment(struct crontab_import *import, const struct crontab_item *item,
@@ -181,7 +193,7 @@ static void set_command(struct crontab_import *import, const struct crontab_item
     definition->argument_count = 3;
 }
 
-static bool set_trigger(struct crontab_import *import, const struct crontab_import_source *source,
+static void set_trigger(struct crontab_import *import, const struct crontab_import_source *source,
                         const struct crontab_item *item, struct definition *definition)
 {
     struct definition_trigger *trigger = arena_take(&import->arena, 1, sizeof *trigger);
@@ -196,38 +208,6 @@ static bool set_trigger(struct crontab_import *import, const struct crontab_impo
     definition->time_limit_ms = trigger->kind == DEFINITION_BOOT ? BOOT_TIME_LIMIT_MS : 0;
     if (trigger->kind == DEFINITION_BOOT && !source->node)
         definition->spread = DEFINITION_SPREAD_ALL;
-    return true;
-}
-
-static bool set_zone(struct crontab_import *import, const struct crontab_import_source *source,
-                     const struct crontab_item *item, struct definition *definition)
-{
-    const char *zone = crontab_setting(item, "CRON_TZ");
-    struct zone_file file;
-    char why[ZONE_FILE_WHY_ROOM];
-    definition->zone = zone ? zone : source->zone;
-    if (!zone)
-        return true;
-    if (zone_file_open(zone, &file, why))
-        return true;
-    char reason[CRONTAB_REASON_ROOM];
-    snprintf(reason, sizeof reason, "CRON_TZ=%.60s: %s", zone, why);
-    leave(import, source, item, reason);
-    return false;
-}
-
-static bool set_user(struct crontab_import *import, const struct crontab_import_source *source,
-                     const struct crontab_item *item, struct definition *definition)
-{
-    const char *user = item->user ? item->user : source->user;
-    if (source->checks_users && !getpwnam(user)) {
-        char reason[CRONTAB_REASON_ROOM];
-        snprintf(reason, sizeof reason, "there is no user %.63s on this machine", user);
-        leave(import, source, item, reason);
-        return false;
-    }
-    snprintf(definition->user, sizeof definition->user, "%s", user);
-    return true;
 }
 
 // A definition that no codec would take is not written down as a job.
@@ -260,39 +240,45 @@ static const char *find_gaining(const struct definition *definition, const char 
     return NULL;
 }
 
+// False: it is left, and that was said.
+static bool make_job(struct crontab_import *import, const struct crontab_import_source *source,
+                     const struct crontab_item *item, struct definition *definition)
+{
+    const char *user = item->user ? item->user : source->user, *zone = crontab_setting(item, "CRON_TZ");
+    struct zone_file file;
+    char why[ZONE_FILE_WHY_ROOM];
+    if (source->checks_users && !getpwnam(user))
+        return leave(import, source, item, "there is no user %.63s on this machine", user);
+    if (zone && !zone_file_open(zone, &file, why))
+        return leave(import, source, item, "CRON_TZ=%.60s: %s", zone, why);
+    snprintf(definition->user, sizeof definition->user, "%s", user);
+    snprintf(definition->node, sizeof definition->node, "%s", source->node ? source->node : "");
+    definition->zone = zone ? zone : source->zone;
+    const char *gaining = find_gaining(definition, item->command);
+    if (gaining)
+        return leave(import, source, item, "%s gains no rights in a job: a job of `user: root` needs none",
+                     gaining);
+    set_trigger(import, source, item, definition);
+    set_command(import, item, definition);
+    if (!set_environment(import, item, definition))
+        return leave(import, source, item, "more variables are set for it than a job may have");
+    return fits(definition) ||
+           leave(import, source, item, "it does not fit a job: too long, or its shell is missing");
+}
+
 static void take_job(struct crontab_import *import, const struct crontab_import_source *source,
                      const struct crontab_item *item)
 {
-    struct definition definition = {
-        .namespace_name = "main", .busy = DEFINITION_BUSY_ALLOW, .catch_up = DEFINITION_CATCH_UP_NONE};
-    char became[NAME_ROOM + 16], folder[RUN_PARTS_PATH_ROOM];
-    if (!set_user(import, source, item, &definition) || !set_zone(import, source, item, &definition))
+    struct definition definition = {.namespace_name = "main",
+                                    .name = "x",
+                                    .busy = DEFINITION_BUSY_ALLOW,
+                                    .catch_up = DEFINITION_CATCH_UP_NONE};
+    char folder[RUN_PARTS_PATH_ROOM];
+    if (!make_job(import, source, item, &definition))
         return;
-    const char *gaining = find_gaining(&definition, item->command);
-    if (gaining) {
-        char reason[CRONTAB_REASON_ROOM];
-        snprintf(reason, sizeof reason, "%s gains no rights in a job: a job of `user: root` needs none",
-                 gaining);
-        leave(import, source, item, reason);
-        return;
-    }
-    (void)set_trigger(import, source, item, &definition);
-    set_command(import, item, &definition);
-    if (!set_environment(import, item, &definition)) {
-        leave(import, source, item, "more variables are set for it than a job may have");
-        return;
-    }
-    if (source->node)
-        snprintf(definition.node, sizeof definition.node, "%s", source->node);
-    snprintf(definition.name, sizeof definition.name, "x");
-    if (!fits(&definition)) {
-        leave(import, source, item, "it does not fit a job: too long, or its shell is missing");
-        return;
-    }
     bool has_folder = item->line && run_parts_folder(item->command, folder);
     give_name(import, source->name_hint, has_folder ? folder : item->command, definition.name);
-    snprintf(became, sizeof became, "job %s", definition.name);
-    map_line(import, source, item, became);
+    map_line(import, source, item, print_format("job %s", definition.name).text);
     if (has_folder)
         tell_parts(import, source, folder);
     job_yaml_print(&definition, definition.name, &import->yaml);
@@ -301,53 +287,42 @@ static void take_job(struct crontab_import *import, const struct crontab_import_
 
 // ---- whole sources ----
 
-static bool is_one_of(const char *name, const char *const *names, size_t count)
+// Why the setting has no effect on the jobs below it; NULL: it has.
+static const char *judge_setting(const char *name, const char *value)
 {
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(names[i], name) == 0)
-            return true;
-    return false;
-}
-
-// Has the setting an effect on the jobs below it? If not, why.
-static bool judge_setting(const struct crontab_setting *setting, char ret_why[CRONTAB_REASON_ROOM])
-{
-    static const char *const MAIL[] = {"MAILTO", "MAILFROM", "CONTENT_TYPE", "CONTENT_TRANSFER_ENCODING"};
-    static const char *const ANACRON[] = {"RANDOM_DELAY", "START_HOURS_RANGE"};
-    static const char *const FIXED[] = {"LOGNAME", "USER"};
-    const char *name = setting->name, *value = setting->value, *why = "";
-    struct zone_file zone;
-    char unknown[ZONE_FILE_WHY_ROOM];
-    if (is_one_of(name, MAIL, COUNT_OF(MAIL)) && value[0])
-        why = "katydid keeps output instead of mailing it (`katydid logs`); to be told of failures add a job "
-              "after: {job: \"*\", outcome: not-ok}";
-    else if (is_one_of(name, ANACRON, COUNT_OF(ANACRON)))
-        why = "a setting of anacron; `jitter` of a job does the like";
-    else if (is_one_of(name, FIXED, COUNT_OF(FIXED)))
-        why = "cron itself sets it to the user of the job, and so does katydid";
-    else if (strcmp(name, "KATYDID") == 0 || strncmp(name, "KATYDID_", strlen("KATYDID_")) == 0)
-        why = "variables of this name are katydid's own";
-    else if (strcmp(name, "HOME") == 0 && value[0] != '/')
-        why = "a path from / on belongs here; the jobs below start in the home of their user";
-    else if (strcmp(name, "SHELL") == 0 && !value[0])
-        why = "a shell is missing; the jobs below are left as well";
-    snprintf(ret_why, CRONTAB_REASON_ROOM, "%s", why);
-    if (strcmp(name, "CRON_TZ") == 0 && !zone_file_open(value, &zone, unknown))
-        snprintf(ret_why, CRONTAB_REASON_ROOM, "%s; the jobs below are left as well", unknown);
-    return !ret_why[0];
+    if (is_one_of(name, MAIL) && value[0])
+        return "katydid keeps output instead of mailing it (`katydid logs`); to be told of failures add a "
+               "job "
+               "after: {job: \"*\", outcome: not-ok}";
+    if (is_one_of(name, ANACRON))
+        return "a setting of anacron; `jitter` of a job does the like";
+    if (is_one_of(name, FIXED))
+        return "cron itself sets it to the user of the job, and so does katydid";
+    if (is_ours(name))
+        return "variables of this name are katydid's own";
+    if (strcmp(name, "HOME") == 0 && value[0] != '/')
+        return "a path from / on belongs here; the jobs below start in the home of their user";
+    if (strcmp(name, "SHELL") == 0 && !value[0])
+        return "a shell is missing; the jobs below are left as well";
+    return NULL;
 }
 
 static void take_setting(struct crontab_import *import, const struct crontab_import_source *source,
                          const struct crontab_item *item)
 {
-    const char *name = item->settings->name;
-    char why[CRONTAB_REASON_ROOM];
-    if (!judge_setting(item->settings, why)) {
-        leave(import, source, item, why);
-        return;
+    const char *name = item->settings->name, *value = item->settings->value,
+               *why = judge_setting(name, value);
+    struct zone_file zone;
+    char unknown[ZONE_FILE_WHY_ROOM];
+    if (why) {
+        leave(import, source, item, "%s", why);
+    } else if (strcmp(name, "CRON_TZ") == 0 && !zone_file_open(value, &zone, unknown)) {
+        leave(import, source, item, "%s; the jobs below are left as well", unknown);
+    } else {
+        map_line(import, source, item,
+                 is_for_cron(name) ? "used for the jobs below" : "env of the jobs below");
+        import->setting_count++;
     }
-    map_line(import, source, item, is_for_cron(name) ? "used for the jobs below" : "env of the jobs below");
-    import->setting_count++;
 }
 
 void crontab_import_text(struct crontab_import *import, const struct crontab_import_source *source,
@@ -376,7 +351,7 @@ void crontab_import_text(struct crontab_import *import, const struct crontab_imp
             take_job(import, source, item);
             break;
         case CRONTAB_REFUSED:
-            leave(import, source, item, item->reason);
+            leave(import, source, item, "%s", item->reason);
             break;
         }
     }

@@ -57,7 +57,7 @@ static bool read_duration(struct job_reading *reading, const struct job_plain *p
         return false;
     duration_print(plain->most, most);
     return *ret_ms <= plain->most ||
-           job_file_refuse(reading->value.error, node->place, "`%.40s`: at most %s", node->text, most);
+           job_reading_refuse(reading, node, "`%.40s`: at most %s", node->text, most);
 }
 
 bool job_plain_read(struct job_reading *reading, const struct job_plain *plain,
@@ -74,10 +74,7 @@ bool job_plain_read(struct job_reading *reading, const struct job_plain *plain,
     case JOB_PLAIN_TEXT:
         return job_value_text(&reading->value, node, LIMIT_TEXT_SIZE_MAX, out);
     case JOB_PLAIN_PATH:
-        return job_value_text(&reading->value, node, LIMIT_TEXT_SIZE_MAX, out) &&
-               (node->text[0] == '/' ||
-                job_file_refuse(reading->value.error, node->place, "`%.60s`: a path from / on belongs here",
-                                node->text));
+        return job_value_path(&reading->value, node, out);
     case JOB_PLAIN_WORD:
         return read_word(reading, plain, node, out);
     }

@@ -6,16 +6,23 @@
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/calendar/zone.h"
 
-bool job_reading_each(struct job_reading *reading, const struct job_file_node *node, job_reading_key *read)
+bool job_reading_refuse(struct job_reading *reading, const struct job_file_node *node, const char *format,
+                        ...)
 {
-    if (node->kind != JOB_FILE_LIST)
-        return read(reading, node);
-    for (size_t i = 0; i < node->count; i++) {
-        if (!read(reading, node->items[i]))
-            return false;
-    }
-    return node->count > 0 ||
-           job_file_refuse(reading->value.error, node->place, "an empty list says nothing");
+    char text[JOB_FILE_TEXT_ROOM];
+    FORMAT_TEXT(text, format);
+    return job_file_refuse(reading->value.error, node->place, "%s", text);
+}
+
+const struct job_file_node *job_reading_main(struct job_reading *reading, const struct job_file_node *node,
+                                             const char *const *keys, size_t count)
+{
+    const struct job_file_node *main = node->kind == JOB_FILE_MAP ? job_file_find(node, keys[0]) : node;
+    if (!job_value_check_keys(&reading->value, node, keys, count))
+        return NULL;
+    if (!main)
+        job_reading_refuse(reading, node, "`%s` is missing", keys[0]);
+    return main;
 }
 
 static void note_jump(struct job_reading *reading, struct job_file_place place, const struct instant *instant)
@@ -34,16 +41,13 @@ bool job_reading_instant(struct job_reading *reading, const struct job_file_node
     struct trigger_error error;
     if (!job_value_text(&reading->value, node, LIMIT_TEXT_SIZE_MAX, &text))
         return false;
-    if (!instant_parse(text, reading->zone.zone, &instant, &error)) {
-        struct job_file_place place = node->place;
-        place.column += place.line && error.column ? error.column - 1 : 0;
-        return job_file_refuse(reading->value.error, place, "`%.40s`: %s", text, error.text);
-    }
+    if (!instant_parse(text, reading->zone.zone, &instant, &error))
+        return job_value_refuse(&reading->value, node, &error);
     const char *clock = strpbrk(text, "Tt ");
     bool has_offset = clock && strpbrk(clock, "Zz+-");
     if (strcmp(reading->definition->zone, "local") == 0 && !has_offset)
-        return job_file_refuse(reading->value.error, node->place,
-                               "`%.40s`: with zone local a time needs an offset, like %.40sZ", text, text);
+        return job_reading_refuse(reading, node,
+                                  "`%.40s`: with zone local a time needs an offset, like %.40sZ", text, text);
     note_jump(reading, node->place, &instant);
     *ret_ms = instant.ms;
     return true;

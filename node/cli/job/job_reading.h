@@ -21,8 +21,12 @@ struct job_reading {
 
 typedef bool job_reading_key(struct job_reading *reading, const struct job_file_node *node);
 
-// A single value stands for a list of one.
-bool job_reading_each(struct job_reading *reading, const struct job_file_node *node, job_reading_key *read);
+// Fills the error with what is wrong at the node, and returns false.
+bool job_reading_refuse(struct job_reading *reading, const struct job_file_node *node, const char *format,
+                        ...) PRINTF_LIKE(3, 4);
+// What stands alone, or in a map under the first of these keys. NULL: refused.
+const struct job_file_node *job_reading_main(struct job_reading *reading, const struct job_file_node *node,
+                                             const char *const *keys, size_t count);
 // A point in time; without an offset it is local to the job's zone.
 bool job_reading_instant(struct job_reading *reading, const struct job_file_node *node, int64_t *ret_ms);
 // A duration under a key of a map; no such key: 0.

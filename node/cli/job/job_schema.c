@@ -25,7 +25,7 @@ static bool read_zone(struct job_reading *reading, const struct job_file_node *n
     if (strcmp(node->text, "local") == 0)
         return true;
     return zone_file_open(node->text, &reading->zone, why) ||
-           job_file_refuse(reading->value.error, node->place, "`%.60s`: %s", node->text, why);
+           job_reading_refuse(reading, node, "`%.60s`: %s", node->text, why);
 }
 
 // ---- what bends due times: catching up, bounds, blackouts ----
@@ -45,10 +45,10 @@ static bool read_catch_up(struct job_reading *reading, const struct job_file_nod
     static const char *const KEYS[] = {"run", "within", "spread"};
     uint64_t *within_ms = &reading->definition->catch_up_within_ms;
     if (node->kind == JOB_FILE_MAP) {
-        const struct job_file_node *run = job_file_find(node, "run"), *within = job_file_find(node, "within");
+        const struct job_file_node *run = job_file_find(node, "run");
         return job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)) &&
                (!run || read_catch_up_word(reading, run)) &&
-               (!within || job_value_duration(&reading->value, within, within_ms)) &&
+               job_reading_span(reading, node, "within", within_ms) &&
                job_reading_span(reading, node, "spread", &reading->definition->catch_up_spread_ms);
     }
     if (!job_value_is(&reading->value, node, JOB_FILE_SCALAR, "none, last or all"))
@@ -73,40 +73,28 @@ static bool read_not_after(struct job_reading *reading, const struct job_file_no
     if (!job_reading_instant(reading, node, until_ms))
         return false;
     return *until_ms >= reading->definition->not_before_ms ||
-           job_file_refuse(reading->value.error, node->place, "it lies before `not_before`: never due");
+           job_reading_refuse(reading, node, "it lies before `not_before`: never due");
 }
 
 static bool read_count(struct job_reading *reading, const struct job_file_node *node)
 {
     return job_value_number(&reading->value, node, INT64_MAX, &reading->definition->due_count) &&
            (reading->definition->due_count ||
-            job_file_refuse(reading->value.error, node->place, "`0`: never due; pause the job instead"));
-}
-
-static bool check_blackout(struct job_reading *reading, const struct job_file_node *node,
-                           const char *expression)
-{
-    struct preview preview;
-    struct preview_error error;
-    if (!expression || preview_open_cron(expression, "UTC", &preview, &error) == 0) {
-        if (expression)
-            preview_close(&preview);
-        return true;
-    }
-    return job_file_refuse(reading->value.error, node->place, "column %zu: %s", error.error.column,
-                           error.error.text);
+            job_reading_refuse(reading, node, "`0`: never due; pause the job instead"));
 }
 
 static bool add_blackout(struct job_reading *reading, const struct job_file_node *node,
                          struct definition_blackout blackout)
 {
-    if (!check_blackout(reading, node, blackout.expression))
-        return false;
+    struct preview preview = {0};
+    struct preview_error error;
+    if (blackout.expression && preview_open_cron(blackout.expression, "UTC", &preview, &error))
+        return job_reading_refuse(reading, node, "column %zu: %s", error.error.column, error.error.text);
+    preview_close(&preview);
     struct definition *definition = reading->definition;
     size_t count = definition->blackout_count;
     if (count == LIMIT_BLACKOUT_COUNT_MAX)
-        return job_file_refuse(reading->value.error, node->place, "more than %d blackouts",
-                               LIMIT_BLACKOUT_COUNT_MAX);
+        return job_reading_refuse(reading, node, "more than %d blackouts", LIMIT_BLACKOUT_COUNT_MAX);
     struct definition_blackout *all = arena_take(reading->value.arena, count + 1, sizeof *all);
     if (count)
         memcpy(all, definition->blackouts, count * sizeof *all);
@@ -125,8 +113,8 @@ static bool read_stretch(struct job_reading *reading, const struct job_file_node
         return false;
     ret->length_ms = (uint64_t)(until_ms - ret->from_ms);
     if (until_ms <= ret->from_ms || ret->length_ms > LIMIT_PERIOD_MS_MAX)
-        return job_file_refuse(reading->value.error, until->place,
-                               "`%.40s`: after the beginning, and at most ten years later", until->text);
+        return job_reading_refuse(reading, until, "`%.40s`: after the beginning, and at most ten years later",
+                                  until->text);
     return true;
 }
 
@@ -140,8 +128,8 @@ static bool read_blackout_map(struct job_reading *reading, const struct job_file
     if (!job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)))
         return false;
     if (!cron != !span || !from != !until || !cron == !from)
-        return job_file_refuse(reading->value.error, node->place,
-                               "{cron: EXPR, for: DUR} or {from: TIME, until: TIME} belongs here");
+        return job_reading_refuse(reading, node,
+                                  "{cron: EXPR, for: DUR} or {from: TIME, until: TIME} belongs here");
     if (from && !read_stretch(reading, from, until, &blackout))
         return false;
     if (cron && (!job_value_text(&reading->value, cron, LIMIT_CRON_SIZE_MAX, &blackout.expression) ||
@@ -152,7 +140,7 @@ static bool read_blackout_map(struct job_reading *reading, const struct job_file
 }
 
 // The same on one line: "0 8 * * MON-FRI for 10h", "2026-12-24T00:00 until 2026-12-27T00:00".
-static bool read_one_blackout(struct job_reading *reading, const struct job_file_node *node)
+static bool read_blackout(struct job_reading *reading, const struct job_file_node *node)
 {
     static const struct {
         const char *word, *first, *second;
@@ -173,13 +161,7 @@ static bool read_one_blackout(struct job_reading *reading, const struct job_file
         job_file_set(arena, map, FORMS[i].second, &second);
         return read_blackout_map(reading, map);
     }
-    return job_file_refuse(reading->value.error, node->place,
-                           "\"EXPR for DUR\" or \"TIME until TIME\" belongs here");
-}
-
-static bool read_blackout(struct job_reading *reading, const struct job_file_node *node)
-{
-    return job_reading_each(reading, node, read_one_blackout);
+    return job_reading_refuse(reading, node, "\"EXPR for DUR\" or \"TIME until TIME\" belongs here");
 }
 
 // ---- the command ----
@@ -188,13 +170,12 @@ static bool read_run(struct job_reading *reading, const struct job_file_node *no
 {
     struct definition *definition = reading->definition;
     if (node->kind == JOB_FILE_SCALAR)
-        return job_file_refuse(reading->value.error, node->place,
-                               "a list belongs here, like [ls, -l]; a line for the shell goes under `shell`");
+        return job_reading_refuse(
+            reading, node, "a list belongs here, like [ls, -l]; a line for the shell goes under `shell`");
     if (!job_value_texts(&reading->value, node, LIMIT_ARGUMENT_COUNT_MAX, &definition->argv,
                          &definition->argument_count))
         return false;
-    return definition->argv[0][0] ||
-           job_file_refuse(reading->value.error, node->place, "the command is empty");
+    return definition->argv[0][0] || job_reading_refuse(reading, node, "the command is empty");
 }
 
 static bool read_shell(struct job_reading *reading, const struct job_file_node *node)
@@ -212,19 +193,13 @@ static bool read_env(struct job_reading *reading, const struct job_file_node *no
 static bool read_stdin(struct job_reading *reading, const struct job_file_node *node)
 {
     static const char *const KEYS[] = {"text"};
-    if (node->kind == JOB_FILE_MAP) {
-        if (!job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)))
-            return false;
-        const struct job_file_node *text = job_file_find(node, "text");
-        if (!text)
-            return job_file_refuse(reading->value.error, node->place, "`text` is missing");
-        node = text;
-    } else if (node->kind == JOB_FILE_SCALAR && strcmp(node->text, "event") == 0) {
+    if (node->kind == JOB_FILE_SCALAR && strcmp(node->text, "event") == 0) {
         reading->definition->event_input = true;
         return true;
     }
-    return job_value_text(&reading->value, node, LIMIT_DEFINITION_SIZE_MAX,
-                          &reading->definition->standard_input);
+    const struct job_file_node *text = job_reading_main(reading, node, KEYS, COUNT_OF(KEYS));
+    return text && job_value_text(&reading->value, text, LIMIT_DEFINITION_SIZE_MAX,
+                                  &reading->definition->standard_input);
 }
 
 // ---- where, how often, what then ----
@@ -234,41 +209,28 @@ static bool read_where(struct job_reading *reading, const struct job_file_node *
     return job_value_labels(&reading->value, node, &reading->definition->where);
 }
 
-static bool read_retry_times(struct job_reading *reading, const struct job_file_node *node)
-{
-    uint64_t times;
-    if (!job_value_number(&reading->value, node, LIMIT_RETRY_COUNT_MAX, &times))
-        return false;
-    reading->definition->retry_times = (uint32_t)times;
-    return true;
-}
-
 // `5`, or {times: 5, delay: 1m, growth: 2}.
 static bool read_retry(struct job_reading *reading, const struct job_file_node *node)
 {
     static const char *const KEYS[] = {"times", "delay", "growth"};
-    if (node->kind != JOB_FILE_MAP)
-        return read_retry_times(reading, node);
-    const struct job_file_node *times = job_file_find(node, "times"), *delay = job_file_find(node, "delay"),
+    const struct job_file_node *times = job_reading_main(reading, node, KEYS, COUNT_OF(KEYS)),
                                *growth = job_file_find(node, "growth");
-    if (!job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)))
+    uint64_t count;
+    if (!times || !job_value_number(&reading->value, times, LIMIT_RETRY_COUNT_MAX, &count))
         return false;
-    if (!times)
-        return job_file_refuse(reading->value.error, node->place, "`times` is missing");
-    return read_retry_times(reading, times) &&
-           (!delay || job_value_duration(&reading->value, delay, &reading->definition->retry_delay_ms)) &&
+    reading->definition->retry_times = (uint32_t)count;
+    return job_reading_span(reading, node, "delay", &reading->definition->retry_delay_ms) &&
            (!growth || job_value_factor(&reading->value, growth, &reading->definition->retry_growth_milli));
 }
 
 static bool read_keep(struct job_reading *reading, const struct job_file_node *node)
 {
     static const char *const KEYS[] = {"for", "runs"};
+    const struct job_file_node *count = job_file_find(node, "runs");
     uint64_t runs = 0;
     if (!job_value_is(&reading->value, node, JOB_FILE_MAP, "a map like {for: 30d, runs: 100}") ||
-        !job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)))
-        return false;
-    const struct job_file_node *span = job_file_find(node, "for"), *count = job_file_find(node, "runs");
-    if ((span && !job_value_duration(&reading->value, span, &reading->definition->keep_ms)) ||
+        !job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)) ||
+        !job_reading_span(reading, node, "for", &reading->definition->keep_ms) ||
         (count && !job_value_number(&reading->value, count, KEEP_RUNS_MAX, &runs)))
         return false;
     reading->definition->keep_runs = (uint32_t)runs;
@@ -282,30 +244,31 @@ static bool read_keep(struct job_reading *reading, const struct job_file_node *n
 static const struct {
     const char *name;
     job_reading_key *read;
-    bool is_own; // cannot be a default for many jobs
+    bool is_own;  // cannot be a default for many jobs
+    bool is_each; // a list may stand there: each of it is read
 } KEYS[] = {
-    {"zone", read_zone, false},
-    {"cron", job_trigger_cron, true},
-    {"every", job_trigger_every, true},
-    {"at", job_trigger_at, true},
-    {"expires", job_trigger_expires, true},
-    {"event", job_trigger_event, true},
-    {"file", job_trigger_file, true},
-    {"after", job_trigger_after, true},
-    {"boot", job_trigger_boot, true},
-    {"member", job_trigger_member, true},
-    {"catch_up", read_catch_up, false},
-    {"not_before", read_not_before, false},
-    {"not_after", read_not_after, false},
-    {"count", read_count, false},
-    {"blackout", read_blackout, false},
-    {"run", read_run, true},
-    {"shell", read_shell, true},
-    {"env", read_env, false},
-    {"stdin", read_stdin, true},
-    {"where", read_where, false},
-    {"retry", read_retry, false},
-    {"keep", read_keep, false},
+    {"zone", .read = read_zone},
+    {"cron", .read = job_trigger_cron, .is_own = true, .is_each = true},
+    {"every", .read = job_trigger_every, .is_own = true, .is_each = true},
+    {"at", .read = job_trigger_at, .is_own = true},
+    {"expires", .read = job_trigger_expires, .is_own = true},
+    {"event", .read = job_trigger_event, .is_own = true, .is_each = true},
+    {"file", .read = job_trigger_file, .is_own = true, .is_each = true},
+    {"after", .read = job_trigger_after, .is_own = true, .is_each = true},
+    {"boot", .read = job_trigger_boot, .is_own = true},
+    {"member", .read = job_trigger_member, .is_own = true},
+    {"catch_up", .read = read_catch_up},
+    {"not_before", .read = read_not_before},
+    {"not_after", .read = read_not_after},
+    {"count", .read = read_count},
+    {"blackout", .read = read_blackout, .is_each = true},
+    {"run", .read = read_run, .is_own = true},
+    {"shell", .read = read_shell, .is_own = true},
+    {"env", .read = read_env},
+    {"stdin", .read = read_stdin, .is_own = true},
+    {"where", .read = read_where},
+    {"retry", .read = read_retry},
+    {"keep", .read = read_keep},
 };
 
 static bool check_keys(const struct job_value *value, const struct job_file_node *map, bool are_defaults)
@@ -331,11 +294,24 @@ static const struct job_file_node *find_key(struct job_reading *reading, const s
     return node ? node : job_file_find(reading->context->defaults, key);
 }
 
+// A single value stands for a list of one.
+static bool read_each(struct job_reading *reading, const struct job_file_node *node, job_reading_key *read)
+{
+    if (node->kind != JOB_FILE_LIST)
+        return read(reading, node);
+    for (size_t i = 0; i < node->count; i++) {
+        if (!read(reading, node->items[i]))
+            return false;
+    }
+    return node->count > 0 || job_reading_refuse(reading, node, "an empty list says nothing");
+}
+
 static bool read_keys(struct job_reading *reading, const struct job_file_node *map)
 {
     const struct job_file_node *node;
     for (size_t i = 0; i < COUNT_OF(KEYS); i++)
-        if ((node = find_key(reading, map, KEYS[i].name)) && !KEYS[i].read(reading, node))
+        if ((node = find_key(reading, map, KEYS[i].name)) &&
+            !(KEYS[i].is_each ? read_each(reading, node, KEYS[i].read) : KEYS[i].read(reading, node)))
             return false;
     for (size_t i = 0; i < job_plain_count(); i++)
         if ((node = find_key(reading, map, job_plain_get(i)->key)) &&
@@ -345,34 +321,20 @@ static bool read_keys(struct job_reading *reading, const struct job_file_node *m
     return true;
 }
 
-// A job that looks at no wall clock says the same wherever it was typed.
-static void settle_zone(struct job_reading *reading)
-{
-    if (!reading->job->has_zone && !reading->job->needs_zone)
-        reading->definition->zone = "UTC";
-}
-
 static bool check_triggers(struct job_reading *reading, const struct job_file_node *map)
 {
     struct preview preview;
     struct preview_error error;
     if (reading->definition->trigger_count == 0)
-        return job_file_refuse(
-            reading->value.error, map->place,
-            "no trigger: say when with cron, every, at, event, file, after, boot or member");
+        return job_reading_refuse(
+            reading, map, "no trigger: say when with cron, every, at, event, file, after, boot or member");
     int outcome = preview_open_definition(reading->definition, NULL, &preview, &error);
     if (outcome == 0) {
         preview_close(&preview);
         return true;
     }
-    struct job_file_place place = reading->trigger_places[error.index];
     reading->value.error->key = job_trigger_name(reading->triggers[error.index].kind);
-    if (place.line && error.error.column)
-        place.column += error.error.column - 1;
-    else if (error.error.column)
-        return job_file_refuse(reading->value.error, place, "column %zu: %s", error.error.column,
-                               error.error.text);
-    return job_file_refuse(reading->value.error, place, "%s", error.error.text);
+    return job_trigger_refuse(reading, reading->trigger_places[error.index], &error.error);
 }
 
 // More than all this can take in a record. Recursion ends: the depth of a file is bounded.
@@ -388,38 +350,41 @@ static size_t weight_of(const struct job_file_node *node)
     return weight;
 }
 
-static bool check_whole(struct job_reading *reading, const struct job_file_node *map)
+// What is missing or does not go together; NULL: nothing.
+static const char *find_fault(const struct definition *definition)
 {
-    struct definition *definition = reading->definition;
-    struct buffer encoded = {0};
+    bool is_anywhere = definition->spread != DEFINITION_SPREAD_ALL && !definition->node[0];
     if (!definition->argument_count && !definition->shell)
-        return job_file_refuse(reading->value.error, map->place, "no command: say what with run or shell");
+        return "no command: say what with run or shell";
     if (definition->argument_count && definition->shell)
-        return job_file_refuse(reading->value.error, map->place, "run and shell together; choose one");
-    if (strcmp(definition->zone, "local") == 0 && definition->spread != DEFINITION_SPREAD_ALL &&
-        !definition->node[0])
-        return job_file_refuse(
-            reading->value.error, map->place,
-            "zone local needs `spread: all` or `node`, or nobody knows whose clock counts");
+        return "run and shell together; choose one";
+    if (strcmp(definition->zone, "local") == 0 && is_anywhere)
+        return "zone local needs `spread: all` or `node`, or nobody knows whose clock counts";
     if (definition->event_input && !due_count_kind(definition, DEFINITION_EVENT))
-        return job_file_refuse(reading->value.error, map->place,
-                               "`stdin: event` goes with an event trigger, which is missing");
+        return "`stdin: event` goes with an event trigger, which is missing";
     if ((due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE)) &&
-        definition->spread != DEFINITION_SPREAD_ALL && !definition->node[0])
-        return job_file_refuse(
-            reading->value.error, map->place,
-            "a boot or file trigger needs `spread: all` or `node`: it happens on one machine");
+        is_anywhere)
+        return "a boot or file trigger needs `spread: all` or `node`: it happens on one machine";
     // What happens has no number that everybody knows.
     if (definition->due_count && !due_count_calendars(definition))
-        return job_file_refuse(reading->value.error, map->place,
-                               "`count` counts due times: it goes with cron, at, and every from an anchor");
+        return "`count` counts due times: it goes with cron, at, and every from an anchor";
+    return NULL;
+}
+
+static bool check_whole(struct job_reading *reading, const struct job_file_node *map)
+{
+    const struct definition *definition = reading->definition;
+    const char *fault = find_fault(definition);
+    struct buffer encoded = {0};
+    if (fault)
+        return job_reading_refuse(reading, map, "%s", fault);
     if (weight_of(map) + weight_of(reading->context->defaults) > LIMIT_DEFINITION_SIZE_MAX / 2)
         definition_encode(definition, &encoded);
     size_t size = encoded.size;
     buffer_deinit(&encoded);
     if (size > LIMIT_DEFINITION_SIZE_MAX - 1024) // room for ids, stamps and the signature
-        return job_file_refuse(reading->value.error, map->place, "the job takes %zu bytes; %d is the most",
-                               size, LIMIT_DEFINITION_SIZE_MAX - 1024);
+        return job_reading_refuse(reading, map, "the job takes %zu bytes; %d is the most", size,
+                                  LIMIT_DEFINITION_SIZE_MAX - 1024);
     return true;
 }
 
@@ -428,7 +393,7 @@ static bool fill_user(struct job_reading *reading, const struct job_file_node *m
     if (reading->definition->user[0])
         return true;
     if (!reading->context->user)
-        return job_file_refuse(reading->value.error, map->place, "%s", reading->context->user_hint);
+        return job_reading_refuse(reading, map, "%s", reading->context->user_hint);
     snprintf(reading->definition->user, NAME_ROOM, "%s", reading->context->user);
     return true;
 }
@@ -461,7 +426,9 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
     begin_zone(&reading);
     bool is_read = check_keys(&reading.value, map, false) && read_keys(&reading, map) &&
                    fill_user(&reading, map) && check_triggers(&reading, map) && check_whole(&reading, map);
-    settle_zone(&reading);
+    if (!job->has_zone &&
+        !job->needs_zone) // it looks at no wall clock: it says the same wherever it was typed
+        job->definition.zone = "UTC";
     job->triggers = arena_take(arena, job->definition.trigger_count, sizeof *triggers);
     memcpy(job->triggers, triggers, job->definition.trigger_count * sizeof *triggers);
     job->definition.triggers = job->triggers;

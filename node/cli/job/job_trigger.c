@@ -27,18 +27,16 @@ static bool add_trigger(struct job_reading *reading, const struct job_file_node 
 {
     size_t index = reading->definition->trigger_count;
     if (index == LIMIT_TRIGGER_COUNT_MAX)
-        return job_file_refuse(reading->value.error, node->place, "more than %d triggers",
-                               LIMIT_TRIGGER_COUNT_MAX);
+        return job_reading_refuse(reading, node, "more than %d triggers", LIMIT_TRIGGER_COUNT_MAX);
     reading->triggers[index] = trigger;
     reading->trigger_places[index] = node->place;
     reading->definition->trigger_count++;
     return true;
 }
 
-static bool refuse_column(struct job_reading *reading, const struct job_file_node *node,
-                          const struct trigger_error *error)
+bool job_trigger_refuse(struct job_reading *reading, struct job_file_place place,
+                        const struct trigger_error *error)
 {
-    struct job_file_place place = node->place;
     if (!place.line && error->column)
         return job_file_refuse(reading->value.error, place, "column %zu: %s", error->column, error->text);
     place.column += error->column ? error->column - 1 : 0;
@@ -57,7 +55,7 @@ static int64_t choose_anchor_ms(const struct job_reading *reading, uint64_t peri
 }
 
 // "@every 5m" and "@reboot" stand where an expression does and are triggers of other kinds.
-static bool read_one_cron(struct job_reading *reading, const struct job_file_node *node)
+bool job_trigger_cron(struct job_reading *reading, const struct job_file_node *node)
 {
     struct definition_trigger trigger = {.kind = DEFINITION_CRON};
     struct trigger_error error;
@@ -72,30 +70,13 @@ static bool read_one_cron(struct job_reading *reading, const struct job_file_nod
         trigger.kind = DEFINITION_BOOT;
         break;
     case SHORTHAND_REFUSED:
-        return refuse_column(reading, node, &error);
+        return job_trigger_refuse(reading, node->place, &error);
     default:
         reading->job->needs_zone = true;
     }
     if (trigger.kind != DEFINITION_CRON)
         trigger.expression = NULL;
     return add_trigger(reading, node, trigger);
-}
-
-bool job_trigger_cron(struct job_reading *reading, const struct job_file_node *node)
-{
-    return job_reading_each(reading, node, read_one_cron);
-}
-
-// What stands alone, or in a map under the first of these keys. NULL: refused.
-static const struct job_file_node *find_main(struct job_reading *reading, const struct job_file_node *node,
-                                             const char *const *keys, size_t count)
-{
-    const struct job_file_node *main = node->kind == JOB_FILE_MAP ? job_file_find(node, keys[0]) : node;
-    if (node->kind == JOB_FILE_MAP && !job_value_check_keys(&reading->value, node, keys, count))
-        return NULL;
-    if (!main)
-        job_file_refuse(reading->value.error, node->place, "`%s` is missing", keys[0]);
-    return main;
 }
 
 // From where the period counts: from an instant, or from the end of the run before.
@@ -108,8 +89,7 @@ static bool read_phase(struct job_reading *reading, const struct job_file_node *
     if (from && !job_value_choice(&reading->value, from, FROM, COUNT_OF(FROM), &counts_from))
         return false;
     if (counts_from && anchor)
-        return job_file_refuse(reading->value.error, anchor->place,
-                               "from the end of a run there is no anchor; choose one");
+        return job_reading_refuse(reading, anchor, "from the end of a run there is no anchor; choose one");
     trigger->from_end = counts_from;
     if (anchor || counts_from)
         reading->job->anchored |= 1u << reading->definition->trigger_count;
@@ -118,18 +98,13 @@ static bool read_phase(struct job_reading *reading, const struct job_file_node *
     return !anchor || job_reading_instant(reading, anchor, &trigger->anchor_ms);
 }
 
-static bool read_one_every(struct job_reading *reading, const struct job_file_node *node)
+bool job_trigger_every(struct job_reading *reading, const struct job_file_node *node)
 {
     static const char *const KEYS[] = {"period", "anchor", "from"};
     struct definition_trigger trigger = {.kind = DEFINITION_EVERY};
-    const struct job_file_node *period = find_main(reading, node, KEYS, COUNT_OF(KEYS));
+    const struct job_file_node *period = job_reading_main(reading, node, KEYS, COUNT_OF(KEYS));
     return period && job_value_duration(&reading->value, period, &trigger.period_ms) &&
            read_phase(reading, node, &trigger) && add_trigger(reading, node, trigger);
-}
-
-bool job_trigger_every(struct job_reading *reading, const struct job_file_node *node)
-{
-    return job_reading_each(reading, node, read_one_every);
 }
 
 static int compare_instants(const void *a, const void *b)
@@ -142,8 +117,7 @@ bool job_trigger_at(struct job_reading *reading, const struct job_file_node *nod
 {
     size_t count = node->kind == JOB_FILE_LIST ? node->count : 1, kept = 0;
     if (count == 0 || count > LIMIT_INSTANT_COUNT_MAX)
-        return job_file_refuse(reading->value.error, node->place, "1 to %d times belong here",
-                               LIMIT_INSTANT_COUNT_MAX);
+        return job_reading_refuse(reading, node, "1 to %d times belong here", LIMIT_INSTANT_COUNT_MAX);
     int64_t *instants = arena_take(reading->value.arena, count, sizeof *instants);
     for (size_t i = 0; i < count; i++) {
         if (!job_reading_instant(reading, node->kind == JOB_FILE_LIST ? node->items[i] : node, &instants[i]))
@@ -172,8 +146,7 @@ bool job_trigger_expires(struct job_reading *reading, const struct job_file_node
         reading->triggers[i].expires_ms = expires_ms;
         has_at = true;
     }
-    return has_at ||
-           job_file_refuse(reading->value.error, node->place, "`expires` goes with `at`, which is missing");
+    return has_at || job_reading_refuse(reading, node, "`expires` goes with `at`, which is missing");
 }
 
 // "name" or "namespace/name", wildcards allowed, becomes "namespace/name"; `*` alone means all.
@@ -182,21 +155,18 @@ static bool read_pattern(struct job_reading *reading, const struct job_file_node
 {
     static const char ALLOWED[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-*?";
     const char *text;
-    char whole[NAME_JOB_ROOM + 8];
     if (!job_value_text(&reading->value, node, NAME_JOB_ROOM - 1, &text))
         return false;
     const char *slash = strchr(text, '/'), *name = slash ? slash + 1 : text;
     size_t space_size = slash ? (size_t)(slash - text) : 0, name_size = strlen(name);
     if (name_size == 0 || name_size > LIMIT_NAME_SIZE_MAX || strspn(name, ALLOWED) != name_size ||
         (slash && (space_size == 0 || strspn(text, ALLOWED) != space_size)))
-        return job_file_refuse(reading->value.error, node->place,
-                               "`%.70s`: a name like deploy, usb/* or backup-? belongs here", text);
-    if (slash || strcmp(text, "*") == 0)
-        *ret_pattern = text;
-    else {
-        snprintf(whole, sizeof whole, "main/%s", text);
-        *ret_pattern = arena_text(reading->value.arena, bytes_of_text(whole));
-    }
+        return job_reading_refuse(reading, node,
+                                  "`%.70s`: a name like deploy, usb/* or backup-? belongs here", text);
+    char whole[NAME_JOB_ROOM];
+    name_join_job("main", name, whole);
+    *ret_pattern =
+        slash || strcmp(text, "*") == 0 ? text : arena_text(reading->value.arena, bytes_of_text(whole));
     return true;
 }
 
@@ -214,7 +184,7 @@ static bool read_bits(struct job_reading *reading, const struct job_file_node *n
         bits |= 1u << index;
     }
     *ret_bits = bits;
-    return bits || job_file_refuse(reading->value.error, node->place, "an empty list says nothing");
+    return bits || job_reading_refuse(reading, node, "an empty list says nothing");
 }
 
 // Which nodes: `where` and `node` of a map.
@@ -248,20 +218,15 @@ static bool read_from(struct job_reading *reading, const struct job_file_node *n
 }
 
 // `NAME`, or {name: "usb/*", from: {role: gateway}, quiet_for: 10s, throttle: 1m}.
-static bool read_one_event(struct job_reading *reading, const struct job_file_node *node)
+bool job_trigger_event(struct job_reading *reading, const struct job_file_node *node)
 {
     static const char *const KEYS[] = {"name", "from", "quiet_for", "throttle"};
     struct definition_trigger trigger = {.kind = DEFINITION_EVENT};
-    const struct job_file_node *name = find_main(reading, node, KEYS, COUNT_OF(KEYS)),
+    const struct job_file_node *name = job_reading_main(reading, node, KEYS, COUNT_OF(KEYS)),
                                *from = job_file_find(node, "from");
     return name && read_pattern(reading, name, &trigger.name) &&
            (!from || read_from(reading, from, &trigger)) && read_rate(reading, node, &trigger) &&
            add_trigger(reading, node, trigger);
-}
-
-bool job_trigger_event(struct job_reading *reading, const struct job_file_node *node)
-{
-    return job_reading_each(reading, node, read_one_event);
 }
 
 static bool read_upstream(struct job_reading *reading, const struct job_file_node *node,
@@ -269,8 +234,7 @@ static bool read_upstream(struct job_reading *reading, const struct job_file_nod
 {
     size_t count = node->kind == JOB_FILE_LIST ? node->count : 1;
     if (count == 0 || count > LIMIT_UPSTREAM_COUNT_MAX)
-        return job_file_refuse(reading->value.error, node->place, "1 to %d jobs belong here",
-                               LIMIT_UPSTREAM_COUNT_MAX);
+        return job_reading_refuse(reading, node, "1 to %d jobs belong here", LIMIT_UPSTREAM_COUNT_MAX);
     const char **jobs = arena_take(reading->value.arena, count, sizeof *jobs);
     for (size_t i = 0; i < count; i++) {
         const struct job_file_node *job = node->kind == JOB_FILE_LIST ? node->items[i] : node;
@@ -278,7 +242,7 @@ static bool read_upstream(struct job_reading *reading, const struct job_file_nod
             return false;
         for (size_t k = 0; k < i; k++) {
             if (strcmp(jobs[k], jobs[i]) == 0)
-                return job_file_refuse(reading->value.error, job->place, "`%s` stands here twice", job->text);
+                return job_reading_refuse(reading, job, "`%s` stands here twice", job->text);
         }
     }
     trigger->jobs = jobs;
@@ -300,41 +264,31 @@ static bool read_join(struct job_reading *reading, const struct job_file_node *m
     trigger->latest = latest;
     for (size_t i = 0; all && i < trigger->job_count; i++) {
         if (strpbrk(trigger->jobs[i], "*?"))
-            return job_file_refuse(reading->value.error, map->place,
-                                   "to wait for all, name each job; `%s` may be any number of them",
-                                   trigger->jobs[i]);
+            return job_reading_refuse(reading, map,
+                                      "to wait for all, name each job; `%s` may be any number of them",
+                                      trigger->jobs[i]);
     }
     return true;
 }
 
 // `JOB`, or {job: JOB, outcome: ok | not-ok | any}, or {jobs: [A, B], wait: all | any, match: due | latest}.
-static bool read_one_after(struct job_reading *reading, const struct job_file_node *node)
+bool job_trigger_after(struct job_reading *reading, const struct job_file_node *node)
 {
     static const char *const KEYS[] = {"job", "jobs", "outcome", "wait", "match"};
     struct definition_trigger trigger = {.kind = DEFINITION_AFTER};
-    const struct job_file_node *jobs = node, *outcome = NULL;
+    const struct job_file_node *one = node->kind == JOB_FILE_MAP ? job_file_find(node, "job") : node;
+    const struct job_file_node *jobs = job_file_find(node, "jobs"), *outcome = job_file_find(node, "outcome");
     unsigned index = DEFINITION_OUTCOME_OK;
-    if (node->kind == JOB_FILE_MAP) {
-        if (!job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)))
-            return false;
-        const struct job_file_node *one = job_file_find(node, "job");
-        jobs = job_file_find(node, "jobs");
-        outcome = job_file_find(node, "outcome");
-        if (!one == !jobs)
-            return job_file_refuse(reading->value.error, node->place, "one of `job` and `jobs` belongs here");
-        jobs = one ? one : jobs;
-    }
+    if (!job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)))
+        return false;
+    if (!one == !jobs)
+        return job_reading_refuse(reading, node, "one of `job` and `jobs` belongs here");
     if (outcome &&
         !job_value_choice(&reading->value, outcome, definition_outcomes, DEFINITION_OUTCOME_COUNT, &index))
         return false;
     trigger.outcome = (enum definition_outcome)index;
-    return read_upstream(reading, jobs, &trigger) && read_join(reading, node, &trigger) &&
+    return read_upstream(reading, one ? one : jobs, &trigger) && read_join(reading, node, &trigger) &&
            add_trigger(reading, node, trigger);
-}
-
-bool job_trigger_after(struct job_reading *reading, const struct job_file_node *node)
-{
-    return job_reading_each(reading, node, read_one_after);
 }
 
 // `true`, or {delay: 30s}.
@@ -342,11 +296,8 @@ bool job_trigger_boot(struct job_reading *reading, const struct job_file_node *n
 {
     static const char *const KEYS[] = {"delay"};
     struct definition_trigger trigger = {.kind = DEFINITION_BOOT};
-    if (node->kind != JOB_FILE_MAP) {
-        if (node->kind != JOB_FILE_SCALAR || strcmp(node->text, "true") != 0)
-            return job_file_refuse(reading->value.error, node->place, "`true` or {delay: 30s} belongs here");
-        return add_trigger(reading, node, trigger);
-    }
+    if (node->kind != JOB_FILE_MAP && (node->kind != JOB_FILE_SCALAR || strcmp(node->text, "true") != 0))
+        return job_reading_refuse(reading, node, "`true` or {delay: 30s} belongs here");
     return job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)) &&
            job_reading_span(reading, node, "delay", &trigger.delay_ms) && add_trigger(reading, node, trigger);
 }
@@ -355,48 +306,28 @@ bool job_trigger_boot(struct job_reading *reading, const struct job_file_node *n
 bool job_trigger_member(struct job_reading *reading, const struct job_file_node *node)
 {
     static const char *const KEYS[] = {"on", "where", "node"};
-    struct definition_trigger trigger = {.kind = DEFINITION_MEMBER};
-    const struct job_file_node *changes = node;
-    if (node->kind == JOB_FILE_MAP) {
-        if (!job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)))
-            return false;
-        changes = job_file_find(node, "on");
-    }
-    trigger.changes = DEFINITION_MEMBER_ALL;
-    return (!changes || read_bits(reading, changes, definition_member_changes, DEFINITION_MEMBER_CHANGE_COUNT,
+    struct definition_trigger trigger = {.kind = DEFINITION_MEMBER, .changes = DEFINITION_MEMBER_ALL};
+    const struct job_file_node *changes = node->kind == JOB_FILE_MAP ? job_file_find(node, "on") : node;
+    return job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)) &&
+           (!changes || read_bits(reading, changes, definition_member_changes, DEFINITION_MEMBER_CHANGE_COUNT,
                                   &trigger.changes)) &&
            read_nodes(reading, node, &trigger) && add_trigger(reading, node, trigger);
 }
 
-static bool read_path(struct job_reading *reading, const struct job_file_node *node, const char **ret_path)
-{
-    if (!job_value_text(&reading->value, node, LIMIT_TEXT_SIZE_MAX, ret_path))
-        return false;
-    return node->text[0] == '/' || job_file_refuse(reading->value.error, node->place,
-                                                   "`%.60s`: a path from / on belongs here", node->text);
-}
-
 // `/srv/in`, or {path: /srv/in, match: "*.csv", on: [create, change], quiet_for: 5s, throttle: 1m}.
-static bool read_one_file(struct job_reading *reading, const struct job_file_node *node)
+bool job_trigger_file(struct job_reading *reading, const struct job_file_node *node)
 {
     static const char *const KEYS[] = {"path", "match", "on", "quiet_for", "throttle"};
     struct definition_trigger trigger = {.kind = DEFINITION_FILE, .changes = DEFINITION_FILE_ALL};
-    const struct job_file_node *path = find_main(reading, node, KEYS, COUNT_OF(KEYS)),
+    const struct job_file_node *path = job_reading_main(reading, node, KEYS, COUNT_OF(KEYS)),
                                *match = job_file_find(node, "match"), *changes = job_file_find(node, "on");
-    if (!path)
-        return false;
-    if (match && !job_value_text(&reading->value, match, LIMIT_TEXT_SIZE_MAX, &trigger.name))
+    if (!path || (match && !job_value_text(&reading->value, match, LIMIT_TEXT_SIZE_MAX, &trigger.name)))
         return false;
     if (match && strchr(match->text, '/'))
-        return job_file_refuse(reading->value.error, match->place,
-                               "`%.60s`: a pattern of names in the directory, without /", match->text);
-    return read_path(reading, path, &trigger.path) &&
+        return job_reading_refuse(reading, match, "`%.60s`: a pattern of names in the directory, without /",
+                                  match->text);
+    return job_value_path(&reading->value, path, &trigger.path) &&
            (!changes || read_bits(reading, changes, definition_file_changes, DEFINITION_FILE_CHANGE_COUNT,
                                   &trigger.changes)) &&
            read_rate(reading, node, &trigger) && add_trigger(reading, node, trigger);
-}
-
-bool job_trigger_file(struct job_reading *reading, const struct job_file_node *node)
-{
-    return job_reading_each(reading, node, read_one_file);
 }

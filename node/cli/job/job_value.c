@@ -47,6 +47,21 @@ bool job_value_name(const struct job_value *reader, const struct job_file_node *
     return true;
 }
 
+bool job_value_path(const struct job_value *reader, const struct job_file_node *node, const char **ret_path)
+{
+    return job_value_text(reader, node, LIMIT_TEXT_SIZE_MAX, ret_path) &&
+           (node->text[0] == '/' || job_file_refuse(reader->error, node->place,
+                                                    "`%.60s`: a path from / on belongs here", node->text));
+}
+
+bool job_value_refuse(const struct job_value *reader, const struct job_file_node *node,
+                      const struct trigger_error *error)
+{
+    struct job_file_place place = node->place;
+    place.column += place.line && error->column ? error->column - 1 : 0;
+    return job_file_refuse(reader->error, place, "`%.40s`: %s", node->text, error->text);
+}
+
 // Digits only; *ret_end is behind them. False when there are none or too many.
 static bool parse_digits(const char *text, uint64_t most, uint64_t *ret_number, const char **ret_end)
 {
@@ -82,11 +97,8 @@ bool job_value_duration(const struct job_value *reader, const struct job_file_no
     struct trigger_error error;
     if (!job_value_text(reader, node, LIMIT_TEXT_SIZE_MAX, &text))
         return false;
-    if (!duration_parse(text, ret_ms, &error)) {
-        struct job_file_place place = node->place;
-        place.column += place.line && error.column ? error.column - 1 : 0;
-        return job_file_refuse(reader->error, place, "`%.40s`: %s", text, error.text);
-    }
+    if (!duration_parse(text, ret_ms, &error))
+        return job_value_refuse(reader, node, &error);
     return *ret_ms > 0 || job_file_refuse(reader->error, node->place,
                                           "`%.40s`: no time at all; write a duration like 90s or 5m", text);
 }
@@ -143,13 +155,19 @@ bool job_value_choice(const struct job_value *reader, const struct job_file_node
             return true;
         }
         size_t used = strlen(allowed);
-        snprintf(allowed + used, sizeof allowed - used, "%s%s",
-                 i == 0           ? ""
-                 : i + 1 == count ? " or "
-                                  : ", ",
-                 words[i]);
+        const char *joint = i + 1 == count ? " or " : ", ";
+        snprintf(allowed + used, sizeof allowed - used, "%s%s", i ? joint : "", words[i]);
     }
     return job_file_refuse(reader->error, node->place, "`%.40s`: write %s", text, allowed);
+}
+
+// Unlike job_value_text, it may be empty.
+static bool check_any_text(const struct job_value *reader, const struct job_file_node *node)
+{
+    return job_value_is(reader, node, JOB_FILE_SCALAR, "a text") &&
+           (name_is_text(bytes_of_text(node->text), LIMIT_DEFINITION_SIZE_MAX) ||
+            job_file_refuse(reader->error, node->place, "not a text in UTF-8 of at most %d bytes",
+                            LIMIT_DEFINITION_SIZE_MAX));
 }
 
 bool job_value_texts(const struct job_value *reader, const struct job_file_node *node, size_t most,
@@ -162,13 +180,9 @@ bool job_value_texts(const struct job_value *reader, const struct job_file_node 
                                "a list of 1 to %zu words belongs here, not of %zu", most, node->count);
     const char **texts = arena_take(reader->arena, node->count, sizeof *texts);
     for (size_t i = 0; i < node->count; i++) {
-        const struct job_file_node *item = node->items[i];
-        if (!job_value_is(reader, item, JOB_FILE_SCALAR, "a text"))
+        if (!check_any_text(reader, node->items[i]))
             return false;
-        if (!name_is_text(bytes_of_text(item->text), LIMIT_DEFINITION_SIZE_MAX))
-            return job_file_refuse(reader->error, item->place, "not a text in UTF-8 of at most %d bytes",
-                                   LIMIT_DEFINITION_SIZE_MAX);
-        texts[i] = item->text;
+        texts[i] = node->items[i]->text;
     }
     *ret_texts = texts;
     *ret_count = node->count;
@@ -208,8 +222,8 @@ bool job_value_labels(const struct job_value *reader, const struct job_file_node
                 return job_file_refuse(reader->error, key.place, "label `%s` is given twice", labels[i].key);
         }
     }
-    qsort(labels, node->count, sizeof *labels,
-          compare_labels); // their order means nothing, so it is always the same
+    // Their order means nothing, so it is always the same.
+    qsort(labels, node->count, sizeof *labels, compare_labels);
     *ret_labels = (struct labels){labels, node->count};
     return true;
 }
@@ -244,11 +258,8 @@ bool job_value_variables(const struct job_value *reader, const struct job_file_n
     struct definition_pair *pairs = arena_take(reader->arena, node->count, sizeof *pairs);
     for (size_t i = 0; i < node->count; i++) {
         const struct job_file_node *value = node->entries[i].value;
-        if (!check_variable(reader, node, i) || !job_value_is(reader, value, JOB_FILE_SCALAR, "a text"))
+        if (!check_variable(reader, node, i) || !check_any_text(reader, value))
             return false;
-        if (!name_is_text(bytes_of_text(value->text), LIMIT_DEFINITION_SIZE_MAX))
-            return job_file_refuse(reader->error, value->place, "not a text in UTF-8 of at most %d bytes",
-                                   LIMIT_DEFINITION_SIZE_MAX);
         pairs[i] = (struct definition_pair){node->entries[i].key, value->text};
     }
     qsort(pairs, node->count, sizeof *pairs, compare_pairs);
@@ -260,7 +271,7 @@ bool job_value_variables(const struct job_value *reader, const struct job_file_n
 bool job_value_check_keys(const struct job_value *reader, const struct job_file_node *map,
                           const char *const *known, size_t count)
 {
-    for (size_t i = 0; i < map->count; i++) {
+    for (size_t i = 0; map->kind == JOB_FILE_MAP && i < map->count; i++) {
         const char *key = map->entries[i].key;
         bool is_known = false;
         for (size_t k = 0; k < count && !is_known; k++)

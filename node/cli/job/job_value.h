@@ -6,6 +6,7 @@
 #define NODE_CLI_JOB_JOB_VALUE_H
 
 #include "node/cli/job/job_file.h"
+#include "node/core/calendar/trigger_error.h"
 #include "proto/authority.h"
 #include "proto/definition.h"
 
@@ -18,6 +19,8 @@ bool job_value_text(const struct job_value *reader, const struct job_file_node *
                     const char **ret_text) WARN_UNUSED; // not empty
 bool job_value_name(const struct job_value *reader, const struct job_file_node *node,
                     char ret_name[NAME_ROOM]) WARN_UNUSED;
+bool job_value_path(const struct job_value *reader, const struct job_file_node *node,
+                    const char **ret_path) WARN_UNUSED;
 bool job_value_number(const struct job_value *reader, const struct job_file_node *node, uint64_t most,
                       uint64_t *ret_number) WARN_UNUSED;
 // 0 is refused.
@@ -39,7 +42,10 @@ bool job_value_labels(const struct job_value *reader, const struct job_file_node
 bool job_value_variables(const struct job_value *reader, const struct job_file_node *node,
                          const struct definition_pair **ret_pairs, size_t *ret_count) WARN_UNUSED;
 
-// Refuses a map with a key that is not among `known`, with the nearest known one.
+// Refuses the text of a node, and points to the column in it that a parser names.
+bool job_value_refuse(const struct job_value *reader, const struct job_file_node *node,
+                      const struct trigger_error *error);
+// Refuses a map with a key that is not among `known`, with the nearest known one. What is no map passes.
 bool job_value_check_keys(const struct job_value *reader, const struct job_file_node *map,
                           const char *const *known, size_t count) WARN_UNUSED;
 bool job_value_is(const struct job_value *reader, const struct job_file_node *node, enum job_file_kind kind,

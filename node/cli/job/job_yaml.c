@@ -6,6 +6,7 @@
 #include "node/cli/job/job_plain.h"
 #include "node/cli/job/job_trigger.h"
 #include "node/cli/job/yaml_writer.h"
+#include "node/cli/output/print.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/duration.h"
 
@@ -75,11 +76,7 @@ static void add_after(struct buffer *out, const struct definition_trigger *trigg
 {
     size_t shown = 0;
     yaml_writer_entry(out, &shown, "jobs");
-    for (size_t i = 0; i < trigger->job_count; i++) {
-        buffer_add_text(out, i ? ", " : "[");
-        yaml_writer_value(out, trigger->jobs[i]);
-    }
-    buffer_add_text(out, "]");
+    yaml_writer_values(out, trigger->jobs, trigger->job_count);
     yaml_writer_text_entry(out, &shown, "outcome", definition_outcomes[trigger->outcome]);
     if (trigger->job_count > 1)
         yaml_writer_text_entry(out, &shown, "wait", trigger->all ? "all" : "any");
@@ -162,7 +159,8 @@ static void add_catch_up(struct buffer *out, const struct definition *definition
 {
     size_t shown = 0;
     if (!definition->catch_up_within_ms && !definition->catch_up_spread_ms) {
-        yaml_writer_word(out, "catch_up", definition->catch_up, definition_catch_ups);
+        yaml_writer_text(out, "catch_up",
+                         definition->catch_up ? definition_catch_ups[definition->catch_up] : NULL);
         return;
     }
     yaml_writer_key(out, "catch_up");
@@ -170,15 +168,6 @@ static void add_catch_up(struct buffer *out, const struct definition *definition
     yaml_writer_span_entry(out, &shown, "within", definition->catch_up_within_ms);
     yaml_writer_span_entry(out, &shown, "spread", definition->catch_up_spread_ms);
     buffer_add_text(out, "}\n");
-}
-
-static void add_modifiers(struct buffer *out, const struct definition *definition)
-{
-    add_catch_up(out, definition);
-    add_instant_key(out, "not_before", definition->not_before_ms);
-    add_instant_key(out, "not_after", definition->not_after_ms);
-    yaml_writer_number(out, "count", definition->due_count);
-    add_blackouts(out, definition);
 }
 
 static void add_schedule(struct buffer *out, const struct definition *definition)
@@ -190,7 +179,11 @@ static void add_schedule(struct buffer *out, const struct definition *definition
         add_triggers(out, definition, (enum definition_trigger_kind)kind);
     yaml_writer_text(out, "zone", definition->zone);
     job_plain_print(out, definition, JOB_PLAIN_WHEN);
-    add_modifiers(out, definition);
+    add_catch_up(out, definition);
+    add_instant_key(out, "not_before", definition->not_before_ms);
+    add_instant_key(out, "not_after", definition->not_after_ms);
+    yaml_writer_number(out, "count", definition->due_count);
+    add_blackouts(out, definition);
 }
 
 // ---- what, where and how ----
@@ -219,14 +212,11 @@ static void add_labels(struct buffer *out, const struct labels *labels)
 
 static void add_arguments(struct buffer *out, const struct definition *definition)
 {
-    if (definition->argument_count)
-        yaml_writer_key(out, "run");
-    for (size_t i = 0; i < definition->argument_count; i++) {
-        buffer_add_text(out, i ? ", " : "[");
-        yaml_writer_value(out, definition->argv[i]);
-    }
-    if (definition->argument_count)
-        buffer_add_text(out, "]\n");
+    if (!definition->argument_count)
+        return;
+    yaml_writer_key(out, "run");
+    yaml_writer_values(out, definition->argv, definition->argument_count);
+    buffer_add_text(out, "\n");
 }
 
 static void add_input(struct buffer *out, const struct definition *definition)
@@ -238,47 +228,32 @@ static void add_input(struct buffer *out, const struct definition *definition)
         buffer_add_text(out, "    stdin: {text: event}\n");
 }
 
-static int print_growth(char *out, size_t room, uint32_t milli)
-{
-    if (milli % 1000 == 0)
-        return snprintf(out, room, ", growth: %u", (unsigned)milli / 1000);
-    int decimals = milli % 100 == 0 ? 1 : milli % 10 == 0 ? 2 : 3;
-    unsigned rest = (unsigned)milli % 1000 / (decimals == 1 ? 100 : decimals == 2 ? 10 : 1);
-    return snprintf(out, room, ", growth: %u.%0*u", (unsigned)milli / 1000, decimals, rest);
-}
-
 static void add_retry(struct buffer *out, const struct definition *definition)
 {
-    char delay[DURATION_TEXT_SIZE], text[128];
-    int size;
+    size_t shown = 0;
     if (!definition->retry_times && !definition->retry_delay_ms && !definition->retry_growth_milli)
         return;
-    size = snprintf(text, sizeof text, "{times: %u", (unsigned)definition->retry_times);
-    if (definition->retry_delay_ms) {
-        duration_print(definition->retry_delay_ms, delay);
-        size += snprintf(text + size, sizeof text - (size_t)size, ", delay: %s", delay);
-    }
-    if (definition->retry_growth_milli)
-        size += print_growth(text + size, sizeof text - (size_t)size, definition->retry_growth_milli);
     yaml_writer_key(out, "retry");
-    buffer_add(out, text, (size_t)size);
+    yaml_writer_entry(out, &shown, "times");
+    print_append(out, "%u", (unsigned)definition->retry_times);
+    yaml_writer_span_entry(out, &shown, "delay", definition->retry_delay_ms);
+    if (definition->retry_growth_milli) // 32 bits have ten digits, so none is rounded away
+        print_append(out, ", growth: %.10g", definition->retry_growth_milli / 1000.0);
     buffer_add_text(out, "}\n");
 }
 
 static void add_keep(struct buffer *out, const struct definition *definition)
 {
-    char span[DURATION_TEXT_SIZE], text[96] = "";
+    size_t shown = 0;
     if (!definition->keep_ms && !definition->keep_runs)
         return;
-    duration_print(definition->keep_ms, span);
-    if (definition->keep_ms && definition->keep_runs)
-        snprintf(text, sizeof text, "{for: %s, runs: %u}\n", span, (unsigned)definition->keep_runs);
-    else if (definition->keep_ms)
-        snprintf(text, sizeof text, "{for: %s}\n", span);
-    else
-        snprintf(text, sizeof text, "{runs: %u}\n", (unsigned)definition->keep_runs);
     yaml_writer_key(out, "keep");
-    buffer_add_text(out, text);
+    yaml_writer_span_entry(out, &shown, "for", definition->keep_ms);
+    if (definition->keep_runs) {
+        yaml_writer_entry(out, &shown, "runs");
+        print_append(out, "%u", (unsigned)definition->keep_runs);
+    }
+    buffer_add_text(out, "}\n");
 }
 
 void job_yaml_print(const struct definition *definition, const char *name, struct buffer *out)

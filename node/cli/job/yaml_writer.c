@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/core/calendar/duration.h"
 #include "node/core/calendar/instant.h"
@@ -54,17 +55,14 @@ void yaml_writer_value(struct buffer *out, const char *text)
     buffer_add_text(out, "\"");
     while (rest.size) {
         uint32_t c = 0;
-        char escaped[16];
         size_t size = terminal_decode(rest, &c);
         assert(size); // definitions hold valid UTF-8
         if (c == '"' || c == '\\')
-            snprintf(escaped, sizeof escaped, "\\%c", (char)c);
+            print_append(out, "\\%c", (char)c);
         else if (c == '\n' || c == '\t')
-            snprintf(escaped, sizeof escaped, "\\%c", c == '\n' ? 'n' : 't');
-        else
-            snprintf(escaped, sizeof escaped, c < 0x100 ? "\\x%02" PRIx32 : "\\u%04" PRIx32, c);
-        if (needs_escape(c))
-            buffer_add_text(out, escaped);
+            print_append(out, "\\%c", c == '\n' ? 'n' : 't');
+        else if (needs_escape(c))
+            print_append(out, c < 0x100 ? "\\x%02" PRIx32 : "\\u%04" PRIx32, c);
         else
             buffer_add(out, rest.data, size);
         rest = bytes_of(rest.data + size, rest.size - size);
@@ -72,11 +70,18 @@ void yaml_writer_value(struct buffer *out, const char *text)
     buffer_add_text(out, "\"");
 }
 
+void yaml_writer_values(struct buffer *out, const char *const *texts, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        buffer_add_text(out, i ? ", " : "[");
+        yaml_writer_value(out, texts[i]);
+    }
+    buffer_add_text(out, "]");
+}
+
 void yaml_writer_key(struct buffer *out, const char *key)
 {
-    buffer_add_text(out, INDENT);
-    buffer_add_text(out, key);
-    buffer_add_text(out, ": ");
+    print_append(out, INDENT "%s: ", key);
 }
 
 void yaml_writer_text(struct buffer *out, const char *key, const char *text)
@@ -99,20 +104,8 @@ void yaml_writer_duration(struct buffer *out, const char *key, uint64_t ms)
 
 void yaml_writer_number(struct buffer *out, const char *key, uint64_t number)
 {
-    char text[24];
-    if (number == 0)
-        return;
-    snprintf(text, sizeof text, "%" PRIu64, number);
-    yaml_writer_key(out, key);
-    buffer_add_text(out, text);
-    buffer_add_text(out, "\n");
-}
-
-// An enumerator's word; the default is left out.
-void yaml_writer_word(struct buffer *out, const char *key, unsigned value, const char *const *words)
-{
-    if (value)
-        yaml_writer_text(out, key, words[value]);
+    if (number)
+        print_append(out, INDENT "%s: %" PRIu64 "\n", key, number);
 }
 
 void yaml_writer_labels(struct buffer *out, const struct labels *labels)
@@ -133,12 +126,9 @@ void yaml_writer_instant(struct buffer *out, int64_t at_ms)
     yaml_writer_value(out, text);
 }
 
-// The keys of one map on one line: "{a: 1, b: 2}". `shown` counts those that stand there already.
 void yaml_writer_entry(struct buffer *out, size_t *shown, const char *key)
 {
-    buffer_add_text(out, (*shown)++ ? ", " : "{");
-    buffer_add_text(out, key);
-    buffer_add_text(out, ": ");
+    print_append(out, "%s%s: ", (*shown)++ ? ", " : "{", key);
 }
 
 void yaml_writer_text_entry(struct buffer *out, size_t *shown, const char *key, const char *text)
@@ -168,11 +158,8 @@ void yaml_writer_bits_entry(struct buffer *out, size_t *shown, uint32_t bits, co
 {
     size_t listed = 0;
     yaml_writer_entry(out, shown, "on");
-    for (size_t i = 0; bits >> i; i++) {
-        if (!(bits >> i & 1))
-            continue;
-        buffer_add_text(out, listed++ ? ", " : "[");
-        buffer_add_text(out, words[i]);
-    }
+    for (size_t i = 0; bits >> i; i++)
+        if (bits >> i & 1)
+            print_append(out, "%s%s", listed++ ? ", " : "[", words[i]);
     buffer_add_text(out, "]");
 }

@@ -8,6 +8,7 @@
 
 // One text, quoted where YAML or a reader could take it for something else.
 void yaml_writer_value(struct buffer *out, const char *text);
+void yaml_writer_values(struct buffer *out, const char *const *texts, size_t count); // "[a, b]"; count >= 1
 void yaml_writer_instant(struct buffer *out, int64_t at_ms);
 void yaml_writer_labels(struct buffer *out, const struct labels *labels); // "{a: b}"
 
@@ -16,8 +17,6 @@ void yaml_writer_key(struct buffer *out, const char *key); // the value is the c
 void yaml_writer_text(struct buffer *out, const char *key, const char *text);
 void yaml_writer_duration(struct buffer *out, const char *key, uint64_t ms);
 void yaml_writer_number(struct buffer *out, const char *key, uint64_t number);
-void yaml_writer_word(struct buffer *out, const char *key, unsigned value,
-                      const char *const *words); // the default, 0, is left out
 
 // The entries of a map on one line, "{a: 1, b: 2": `shown` counts those that stand there already, the
 // closing brace is the caller's.

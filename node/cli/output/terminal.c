@@ -4,6 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "proto/name.h"
+
 struct range { // lists of them are in order
     uint32_t first, last;
 };
@@ -44,22 +46,12 @@ static bool is_within(uint32_t character, const struct range *ranges, size_t cou
 
 size_t terminal_decode(struct bytes text, uint32_t *ret_character)
 {
-    static const uint32_t LEAST[5] = {0, 0, 0x80, 0x800, 0x10000};
-    if (text.size == 0)
+    size_t size = text.size == 0 ? 0 : text.data[0] == 0 ? 1 : name_character_size(text);
+    if (size == 0)
         return 0;
-    uint8_t lead = text.data[0];
-    size_t size = lead < 0x80 ? 1 : lead < 0xc2 ? 0 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : lead < 0xf5 ? 4 : 0;
-    if (size == 0 || size > text.size)
-        return 0;
-    uint32_t character = size == 1 ? lead : lead & (0x7fu >> size);
-    for (size_t i = 1; i < size; i++) {
-        if ((text.data[i] & 0xc0) != 0x80)
-            return 0;
-        character = character << 6 | (text.data[i] & 0x3fu);
-    }
-    if (character < LEAST[size] || character > 0x10ffff || (character >= 0xd800 && character <= 0xdfff))
-        return 0;
-    *ret_character = character;
+    *ret_character = size == 1 ? text.data[0] : text.data[0] & (0x7fu >> size);
+    for (size_t i = 1; i < size; i++)
+        *ret_character = *ret_character << 6 | (text.data[i] & 0x3fu);
     return size;
 }
 
