@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "node/cli/commands.h"
-#include "node/cli/help.h"
 #include "node/cli/output/print.h"
 #include "node/io/daemon.h"
 #include "node/io/runner/sandbox/child.h"
@@ -25,6 +24,8 @@ static const struct command_option GLOBAL[] = {
     {"operator", "FILE", false, "sign with this operator key"},
     {"help", NULL, false, "explain this command"},
 };
+
+const struct command command_global = {OPTIONS(GLOBAL)};
 
 static const struct command_option INIT[] = {
     {"name", "NAME", false, "what this node is called (default: the name of the machine)"},
@@ -160,13 +161,11 @@ static const struct command_option NEXT[] = {
     {"count", "N", false, "how many (default 10)"},
 };
 
-#define ONE_JOB .arguments = "JOB", .argument_count_min = 1, .argument_count_max = 1
-
 static const struct command COMMANDS[] = {
     {
+        .heading = "Fleet",
         .name = "init",
-        .group = COMMAND_FLEET,
-        .arguments = "",
+        .arguments = {"", 0, 0},
         .help = "make a fleet, with this machine as its first node",
         .example = "init --name nas --label role=storage",
         OPTIONS(INIT),
@@ -174,8 +173,7 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "agent",
-        .group = COMMAND_FLEET,
-        .arguments = "",
+        .arguments = {"", 0, 0},
         .help = "run the node in the foreground; it logs to stderr",
         .example = "agent --listen 192.0.2.7:5289",
         OPTIONS(AGENT),
@@ -183,8 +181,7 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "invite",
-        .group = COMMAND_FLEET,
-        .arguments = "",
+        .arguments = {"", 0, 0},
         .help = "print a token that lets a machine into the fleet",
         .example = "invite --label site=berlin | ssh gw-1 katydid join -",
         OPTIONS(INVITE),
@@ -192,10 +189,7 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "join",
-        .group = COMMAND_FLEET,
-        .arguments = "-|FILE",
-        .argument_count_min = 1,
-        .argument_count_max = 1,
+        .arguments = {"-|FILE", 1, 1},
         .help = "become a member with a token from stdin or a file, before the agent runs",
         .example = "join - --name gw-1",
         OPTIONS(JOIN),
@@ -203,34 +197,28 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "status",
-        .group = COMMAND_FLEET,
-        .arguments = "",
+        .arguments = {"", 0, 0},
         .help = "this node and its fleet on one screen; exit 1 if something needs a person",
         .example = "status",
         .run = commands_status,
     },
     {
         .name = "members",
-        .group = COMMAND_FLEET,
-        .arguments = "",
+        .arguments = {"", 0, 0},
         .help = "who is there",
         .example = "members --json",
         .run = commands_members,
     },
     {
         .name = "rejoin",
-        .group = COMMAND_FLEET,
-        .arguments = "ADDRESS",
-        .argument_count_min = 1,
-        .argument_count_max = 1,
+        .arguments = {"ADDRESS", 1, 1},
         .help = "find the lost fleet again: where any of its nodes is now",
         .example = "rejoin 192.0.2.7",
         .run = commands_rejoin,
     },
     {
         .name = "drain",
-        .group = COMMAND_FLEET,
-        .arguments = "",
+        .arguments = {"", 0, 0},
         .help = "hand over what this node owns and take no new work; waits until it is done",
         .example = "drain",
         OPTIONS(DRAIN),
@@ -238,9 +226,7 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "clock",
-        .group = COMMAND_FLEET,
-        .arguments = "[trust]",
-        .argument_count_max = 1,
+        .arguments = {"[trust]", 0, 1},
         .help = "how right the clock of this node is; trust: vouch for it, where no time source is to be had",
         .example = "clock trust",
         OPTIONS(CLOCK),
@@ -248,8 +234,7 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "leave",
-        .group = COMMAND_FLEET,
-        .arguments = "",
+        .arguments = {"", 0, 0},
         .help = "take this node out of the fleet for good; its agent ends",
         .example = "leave --erase",
         OPTIONS(LEAVE),
@@ -257,10 +242,7 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "expel",
-        .group = COMMAND_FLEET,
-        .arguments = "NODE",
-        .argument_count_min = 1,
-        .argument_count_max = 1,
+        .arguments = {"NODE", 1, 1},
         .help = "take a machine that is lost or stolen out of the fleet for good",
         .example = "expel gw-1",
         OPTIONS(EXPEL),
@@ -268,31 +250,23 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "label",
-        .group = COMMAND_FLEET,
-        .arguments = "NODE K=V|K-...",
-        .argument_count_min = 2,
-        .argument_count_max = LIMIT_LABEL_COUNT_MAX,
+        .arguments = {"NODE K=V|K-...", 2, LIMIT_LABEL_COUNT_MAX},
         .help = "give a node labels, or take them away",
         .example = "label gw-1 site=berlin spare-",
         .run = commands_label,
     },
     {
         .name = "key",
-        .group = COMMAND_FLEET,
-        .arguments = "list|request NAME|grant FILE|revoke NAME",
-        .argument_count_min = 1,
-        .argument_count_max = 2,
+        .arguments = {"list|request NAME|grant FILE|revoke NAME", 1, 2},
         .help = "who may sign what: ask for a key, let somebody in, take it back",
         .example = "key grant anna.request --namespace lab --action pause --action trigger",
         OPTIONS(KEY),
         .run = commands_key,
     },
     {
+        .heading = "Jobs",
         .name = "add",
-        .group = COMMAND_JOBS,
-        .arguments = "NAME TRIGGER [OPTION]... -- COMMAND ARG...",
-        .argument_count_min = 1,
-        .argument_count_max = 1,
+        .arguments = {"NAME TRIGGER [OPTION]... -- COMMAND ARG...", 1, 1},
         .takes_rest = true,
         .help = "define a job",
         .example =
@@ -302,10 +276,7 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "apply",
-        .group = COMMAND_JOBS,
-        .arguments = "FILE...|-",
-        .argument_count_min = 1,
-        .argument_count_max = 256,
+        .arguments = {"FILE...|-", 1, 256},
         .help = "make the table match YAML job files",
         .example = "apply jobs.yaml --dry-run",
         OPTIONS(APPLY),
@@ -313,10 +284,7 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "check",
-        .group = COMMAND_JOBS,
-        .arguments = "FILE...|-",
-        .argument_count_min = 1,
-        .argument_count_max = 256,
+        .arguments = {"FILE...|-", 1, 256},
         .help = "explain job files: when jobs run, in words and times; needs no agent, changes nothing",
         .example = "check jobs.yaml",
         OPTIONS(CHECK),
@@ -324,18 +292,14 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "export",
-        .group = COMMAND_JOBS,
-        .arguments = "",
+        .arguments = {"", 0, 0},
         .help = "print all jobs as YAML",
         .example = "export > jobs.yaml",
         .run = commands_export,
     },
     {
         .name = "import",
-        .group = COMMAND_JOBS,
-        .arguments = "crontab [FILE|DIRECTORY]",
-        .argument_count_min = 1,
-        .argument_count_max = 2,
+        .arguments = {"crontab [FILE|DIRECTORY]", 1, 2},
         .help = "print a job file made of crontabs, for apply; nothing is changed",
         .example = "import crontab --system > cron.yaml",
         OPTIONS(IMPORT),
@@ -343,32 +307,28 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "edit",
-        .group = COMMAND_JOBS,
-        ONE_JOB,
+        .arguments = {"JOB", 1, 1},
         .help = "change a job in your editor",
         .example = "edit backup",
         .run = commands_edit,
     },
     {
         .name = "jobs",
-        .group = COMMAND_JOBS,
-        .arguments = "",
+        .arguments = {"", 0, 0},
         .help = "all jobs",
         .example = "jobs",
         .run = commands_jobs,
     },
     {
         .name = "show",
-        .group = COMMAND_JOBS,
-        ONE_JOB,
+        .arguments = {"JOB", 1, 1},
         .help = "one job: definition, owner, pauses, conflicts",
         .example = "show backup",
         .run = commands_show,
     },
     {
         .name = "pause",
-        .group = COMMAND_JOBS,
-        ONE_JOB,
+        .arguments = {"JOB", 1, 1},
         .help = "stop starting a job, until it is resumed",
         .example = "pause backup --until \"mon 08:00\" --note \"disk is being replaced\"",
         OPTIONS(PAUSE),
@@ -376,24 +336,21 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "resume",
-        .group = COMMAND_JOBS,
-        ONE_JOB,
+        .arguments = {"JOB", 1, 1},
         .help = "lift the pauses of a job",
         .example = "resume backup",
         .run = commands_resume,
     },
     {
         .name = "rm",
-        .group = COMMAND_JOBS,
-        ONE_JOB,
+        .arguments = {"JOB", 1, 1},
         .help = "delete a job; its history stays for 30 days",
         .example = "rm backup",
         .run = commands_rm,
     },
     {
         .name = "run",
-        .group = COMMAND_JOBS,
-        ONE_JOB,
+        .arguments = {"JOB", 1, 1},
         .help = "run a job now",
         .example = "run backup --wait",
         OPTIONS(RUN),
@@ -401,10 +358,7 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "emit",
-        .group = COMMAND_JOBS,
-        .arguments = "NAME [-]",
-        .argument_count_min = 1,
-        .argument_count_max = 2,
+        .arguments = {"NAME [-]", 1, 2},
         .help = "tell the fleet that something happened; jobs with --event NAME run, each 60 times an hour "
                 "at most",
         .example = "emit deploy --data v42",
@@ -413,19 +367,15 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "cancel",
-        .group = COMMAND_JOBS,
-        .arguments = "RUN|JOB",
-        .argument_count_min = 1,
-        .argument_count_max = 1,
+        .arguments = {"RUN|JOB", 1, 1},
         .help = "end a run, or every run of a job",
         .example = "cancel 41aa",
         .run = commands_cancel,
     },
     {
+        .heading = "What ran, what will",
         .name = "runs",
-        .group = COMMAND_HISTORY,
-        .arguments = "[JOB]",
-        .argument_count_max = 1,
+        .arguments = {"[JOB]", 0, 1},
         .help = "history, one row per due time",
         .example = "runs backup --failed --since 7d",
         OPTIONS(RUNS),
@@ -433,10 +383,7 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "logs",
-        .group = COMMAND_HISTORY,
-        .arguments = "RUN|JOB",
-        .argument_count_min = 1,
-        .argument_count_max = 1,
+        .arguments = {"RUN|JOB", 1, 1},
         .help = "what a run wrote; of a job: its last run",
         .example = "logs backup --follow",
         OPTIONS(LOGS),
@@ -444,10 +391,7 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "why",
-        .group = COMMAND_HISTORY,
-        .arguments = "JOB [TIME]",
-        .argument_count_min = 1,
-        .argument_count_max = 2,
+        .arguments = {"JOB [TIME]", 1, 2},
         .help = "what happened to a due time, and why; without a time: the last",
         .example = "why backup \"sun 02:30\"",
         OPTIONS(WHY),
@@ -455,10 +399,7 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "next",
-        .group = COMMAND_HISTORY,
-        .arguments = "EXPR|JOB",
-        .argument_count_min = 1,
-        .argument_count_max = 1,
+        .arguments = {"EXPR|JOB", 1, 1},
         .help = "the next due times of a cron expression or a job",
         .example = "next \"30 2 * * sun\" --zone Europe/Berlin --count 3",
         OPTIONS(NEXT),
@@ -466,36 +407,30 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "owner",
-        .group = COMMAND_HISTORY,
-        ONE_JOB,
+        .arguments = {"JOB", 1, 1},
         .help = "which node decides about a job, and who keeps its records",
         .example = "owner backup --without nas",
         OPTIONS(OWNER),
         .run = commands_owner,
     },
     {
+        .heading = "This program",
         .name = "version",
-        .group = COMMAND_OTHER,
-        .arguments = "",
+        .arguments = {"", 0, 0},
         .help = "what this program is",
         .example = "version",
         .run = commands_version,
     },
     {
         .name = "help",
-        .group = COMMAND_OTHER,
-        .arguments = "[COMMAND]",
-        .argument_count_max = 1,
+        .arguments = {"[COMMAND]", 0, 1},
         .help = "all commands, or one with its options",
         .example = "help add",
         .run = commands_help,
     },
     {
         .name = "completion",
-        .group = COMMAND_OTHER,
-        .arguments = "bash|zsh|fish",
-        .argument_count_min = 1,
-        .argument_count_max = 1,
+        .arguments = {"bash|zsh|fish", 1, 1},
         .help = "a script that lets the shell complete katydid commands",
         .example = "completion bash > ~/.local/share/bash-completion/completions/katydid",
         .run = commands_completion,
@@ -522,17 +457,6 @@ const struct command *command_find(const char *name)
     return NULL;
 }
 
-size_t command_global_count(void)
-{
-    return COUNT_OF(GLOBAL);
-}
-
-const struct command_option *command_global_get(size_t index)
-{
-    assert(index < COUNT_OF(GLOBAL));
-    return &GLOBAL[index];
-}
-
 // A full disk or a closed pipe behind stdout must not look like success.
 static int flush_output(int status)
 {
@@ -552,7 +476,7 @@ int command_main(int argc, char **argv)
         return print_failure("the cryptographic library does not start: is there a source of entropy?");
     int status = command_line_parse(argc, argv, &line);
     if (status == 0 && line.wants_help)
-        status = line.command ? help_print_command(line.command) : help_print_all();
+        status = commands_help(&line);
     else if (status == 0)
         status = line.command->run(&line);
     command_line_deinit(&line);

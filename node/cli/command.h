@@ -17,13 +17,6 @@ enum command_status { // exit status of the process
     COMMAND_PARTIAL = 5, // answered, but not by everybody who may know
 };
 
-enum command_group {
-    COMMAND_FLEET,
-    COMMAND_JOBS,
-    COMMAND_HISTORY,
-    COMMAND_OTHER,
-};
-
 struct command_option {
     const char *name;     // without the dashes
     const char *argument; // "DUR"; NULL: a switch
@@ -34,10 +27,12 @@ struct command_option {
 struct command_line;
 
 struct command {
+    const char *heading; // in `katydid help`, above this command and those that follow; NULL: none
     const char *name;
-    enum command_group group;
-    const char *arguments; // as the usage line shows them, without options
-    size_t argument_count_min, argument_count_max;
+    struct {
+        const char *usage; // as the usage line shows them, without options
+        size_t count_min, count_max;
+    } arguments;
     bool takes_rest; // words after `--` are the command's own
     const char *help;
     const char *example; // without "katydid "
@@ -53,8 +48,7 @@ size_t command_count(void);
 const struct command *command_get(size_t index);
 const struct command *command_find(const char *name);
 
-// Options that every command takes, before or after its name.
-size_t command_global_count(void);
-const struct command_option *command_global_get(size_t index);
+// Has nothing but options: those that every command takes, before or after its name.
+extern const struct command command_global;
 
 #endif

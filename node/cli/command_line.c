@@ -22,19 +22,12 @@ struct words { // of argv, read from the left
     bool is_cut; // a `--` was read: what follows is no option
 };
 
-static void add_option(struct options *options, const struct command_option *option)
+static void add_options(struct options *options, const struct command *command)
 {
-    assert(options->count < OPTION_COUNT_MAX);
-    options->known[options->count++] = option;
-}
-
-static void collect_options(const struct command *command, struct options *ret)
-{
-    *ret = (struct options){0};
-    for (size_t i = 0; i < command_global_count(); i++)
-        add_option(ret, command_global_get(i));
-    for (size_t i = 0; command && i < command->option_count; i++)
-        add_option(ret, &command->options[i]);
+    for (size_t i = 0; command && i < command->option_count; i++) {
+        assert(options->count < OPTION_COUNT_MAX);
+        options->known[options->count++] = &command->options[i];
+    }
 }
 
 static int refuse_command(const char *name)
@@ -119,8 +112,9 @@ static int parse_option(struct words *words, const struct options *options, stru
 // Up to the command's name where none is known yet, else to the end. `-` alone is a word: standard input.
 static int parse_words(struct words *words, struct command_line *line)
 {
-    struct options options;
-    collect_options(line->command, &options);
+    struct options options = {0};
+    add_options(&options, &command_global);
+    add_options(&options, line->command);
     while (words->at < words->count && !words->is_cut) {
         const char *word = words->items[words->at];
         if (strcmp(word, "--") == 0) {
@@ -159,14 +153,14 @@ static int parse_command(struct words *words, struct command_line *line)
 static int check_count(const struct command_line *line)
 {
     const struct command *command = line->command;
-    const char *gap = command->arguments[0] ? " " : "";
-    if (line->argument_count > command->argument_count_max)
+    const char *gap = command->arguments.usage[0] ? " " : "";
+    if (line->argument_count > command->arguments.count_max)
         return print_usage("too many words from `%s` on; usage: katydid %s%s%s",
-                           line->arguments[command->argument_count_max], command->name, gap,
-                           command->arguments);
-    if (line->argument_count < command->argument_count_min)
+                           line->arguments[command->arguments.count_max], command->name, gap,
+                           command->arguments.usage);
+    if (line->argument_count < command->arguments.count_min)
         return print_usage("something is missing; usage: katydid %s%s%s", command->name, gap,
-                           command->arguments);
+                           command->arguments.usage);
     return 0;
 }
 

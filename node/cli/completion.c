@@ -13,10 +13,8 @@ static void print_command_names(void)
 
 static void print_option_names(const struct command *command)
 {
-    for (size_t i = 0; command && i < command->option_count; i++)
+    for (size_t i = 0; i < command->option_count; i++)
         printf(" --%s", command->options[i].name);
-    for (size_t i = 0; i < command_global_count(); i++)
-        printf(" --%s", command_global_get(i)->name);
 }
 
 // Words of the shell that name the jobs there are; nothing where no agent answers.
@@ -24,7 +22,7 @@ static void print_option_names(const struct command *command)
 
 static bool takes_job(const struct command *command)
 {
-    return strstr(command->arguments, "JOB") != NULL;
+    return strstr(command->arguments.usage, "JOB") != NULL;
 }
 
 static void print_bash(void)
@@ -41,13 +39,14 @@ static void print_bash(void)
            "    case \"$command\" in\n"
            "    \"\" | help) words=\"");
     print_command_names();
-    print_option_names(NULL);
+    print_option_names(&command_global);
     printf("\" ;;\n");
     for (size_t i = 0; i < command_count(); i++) {
         if (strcmp(command_get(i)->name, "help") == 0)
             continue;
         printf("    %s) words=\"", command_get(i)->name);
         print_option_names(command_get(i));
+        print_option_names(&command_global);
         printf("%s\" ;;\n", takes_job(command_get(i)) ? " $(" JOB_NAMES ")" : "");
     }
     printf("    esac\n"
@@ -82,8 +81,8 @@ static void print_zsh(void)
         printf("    %s)\n        _arguments", command->name);
         for (size_t k = 0; k < command->option_count; k++)
             print_zsh_option(&command->options[k]);
-        for (size_t k = 0; k < command_global_count(); k++)
-            print_zsh_option(command_global_get(k));
+        for (size_t k = 0; k < command_global.option_count; k++)
+            print_zsh_option(&command_global.options[k]);
         if (takes_job(command))
             printf(" \\\n            \"*:job:($(" JOB_NAMES "))\"\n        ;;\n");
         else
@@ -102,8 +101,8 @@ static void print_fish_option(const char *condition, const struct command_option
 
 static void print_fish(void)
 {
-    for (size_t i = 0; i < command_global_count(); i++)
-        print_fish_option("", command_global_get(i));
+    for (size_t i = 0; i < command_global.option_count; i++)
+        print_fish_option("", &command_global.options[i]);
     for (size_t i = 0; i < command_count(); i++) {
         const struct command *command = command_get(i);
         char condition[96];

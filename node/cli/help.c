@@ -1,5 +1,3 @@
-#include "node/cli/help.h"
-
 #include <stdio.h>
 #include <string.h>
 
@@ -30,62 +28,52 @@ static void print_option(const struct command_option *option)
     printf(" %s%s\n", option->help, option->is_repeatable ? "; may be repeated" : "");
 }
 
-int help_print_all(void)
+static void print_options(const char *heading, const struct command *command)
 {
-    static const char *const GROUPS[] = {
-        [COMMAND_FLEET] = "Fleet",
-        [COMMAND_JOBS] = "Jobs",
-        [COMMAND_HISTORY] = "What ran, what will",
-        [COMMAND_OTHER] = "This program",
-    };
-    printf("katydid keeps one schedule on many machines, with nobody in charge.\n\n"
-           "usage: katydid [--dir DIR] [--json] COMMAND ...\n");
-    for (size_t group = 0; group < COUNT_OF(GROUPS); group++) {
-        bool has_heading = false;
-        for (size_t i = 0; i < command_count(); i++) {
-            const struct command *command = command_get(i);
-            if (command->group != (enum command_group)group)
-                continue;
-            if (!has_heading)
-                print_heading(GROUPS[group]);
-            has_heading = true;
-            printf("  %-12s %s\n", command->name, command->help);
-        }
-    }
-    print_heading("Everywhere");
-    for (size_t i = 0; i < command_global_count(); i++)
-        print_option(command_global_get(i));
-    printf("\n`katydid help COMMAND` shows one command with its options and an example.\n");
-    return COMMAND_DONE;
+    if (command->option_count)
+        print_heading(heading);
+    for (size_t i = 0; i < command->option_count; i++)
+        print_option(&command->options[i]);
 }
 
-int help_print_command(const struct command *command)
+static void print_all(void)
+{
+    printf("katydid keeps one schedule on many machines, with nobody in charge.\n\n"
+           "usage: katydid [--dir DIR] [--json] COMMAND ...\n");
+    for (size_t i = 0; i < command_count(); i++) {
+        const struct command *command = command_get(i);
+        if (command->heading)
+            print_heading(command->heading);
+        printf("  %-12s %s\n", command->name, command->help);
+    }
+    print_options("Everywhere", &command_global);
+    printf("\n`katydid help COMMAND` shows one command with its options and an example.\n");
+}
+
+static void print_command(const struct command *command)
 {
     bool has_rest = command->takes_rest;
     printf("usage: katydid %s%s%s%s\n\n%s\n", command->name,
-           command->option_count && !has_rest ? " [OPTION]..." : "", command->arguments[0] ? " " : "",
-           command->arguments, command->help);
-    if (command->option_count)
-        print_heading("Options");
-    for (size_t i = 0; i < command->option_count; i++)
-        print_option(&command->options[i]);
-    print_heading("Everywhere");
-    for (size_t i = 0; i < command_global_count(); i++)
-        print_option(command_global_get(i));
+           command->option_count && !has_rest ? " [OPTION]..." : "", command->arguments.usage[0] ? " " : "",
+           command->arguments.usage, command->help);
+    print_options("Options", command);
+    print_options("Everywhere", &command_global);
     print_heading("Example");
     printf("  katydid %s\n", command->example);
-    return COMMAND_DONE;
 }
 
+// `help [COMMAND]`, and --help beside any command or none.
 int commands_help(const struct command_line *line)
 {
-    const char *name = command_line_argument(line, 0);
-    if (!name)
-        return help_print_all();
-    const struct command *command = command_find(name);
-    if (!command)
+    const char *name = line->wants_help ? NULL : command_line_argument(line, 0);
+    const struct command *command = line->wants_help ? line->command : name ? command_find(name) : NULL;
+    if (name && !command)
         return print_usage("unknown command `%s`; `katydid help` lists them", name);
-    return help_print_command(command);
+    if (command)
+        print_command(command);
+    else
+        print_all();
+    return COMMAND_DONE;
 }
 
 int commands_version(const struct command_line *line)
