@@ -1,7 +1,6 @@
 #include "node/cli/agent/place.h"
 
 #include <pwd.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

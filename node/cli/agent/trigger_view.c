@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "node/cli/agent/job_view.h"
 #include "node/cli/output/local_time.h"
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/due.h"

@@ -10,7 +10,6 @@
 #include "node/cli/job/add_options.h"
 #include "node/cli/job/job_change.h"
 #include "node/cli/job/preview.h"
-#include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
 

@@ -4,14 +4,12 @@
 #include <stdlib.h>
 
 #include "node/cli/agent/cycle.h"
-#include "node/cli/agent/job_view.h"
 #include "node/cli/agent/option.h"
 #include "node/cli/agent/trigger_view.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/job_set.h"
 #include "node/cli/job/preview.h"
 #include "node/cli/output/document.h"
-#include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/core/calendar/instant.h"
 #include "node/core/calendar/text/dst_note.h"

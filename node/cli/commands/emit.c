@@ -9,8 +9,6 @@
 #include "node/cli/job/job_set.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
-#include "node/core/calendar/duration.h"
-#include "node/core/calendar/trigger_error.h"
 #include "node/io/clock.h"
 
 #define EXPIRES_MS_DEFAULT (3600LL * 1000)

@@ -2,7 +2,6 @@
 // agent gets the signed invite, and the token tells a machine where that agent is and how to know it.
 #include <sodium.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "crdt/permission.h"
 #include "crdt/scope.h"
@@ -15,8 +14,6 @@
 #include "node/cli/output/grid.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
-#include "node/core/calendar/duration.h"
-#include "node/core/calendar/trigger_error.h"
 #include "node/io/clock.h"
 #include "node/io/socket.h"
 #include "proto/token.h"

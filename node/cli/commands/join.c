@@ -14,7 +14,6 @@
 #include "node/cli/agent/client.h"
 #include "node/cli/agent/joiner.h"
 #include "node/cli/agent/newcomer.h"
-#include "node/cli/agent/nodes.h"
 #include "node/cli/agent/option.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/commands.h"

@@ -11,7 +11,6 @@
 #include "node/cli/agent/place.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands/key.h"
-#include "node/cli/job/zone_file.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"

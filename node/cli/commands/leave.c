@@ -1,4 +1,6 @@
 // `drain`, `leave`: this node hands over what it owns, for a while or for good.
+#include "node/cli/commands/leave.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -9,10 +11,8 @@
 #include <unistd.h>
 
 #include "node/cli/agent/client.h"
-#include "node/cli/agent/job_view.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/commands.h"
-#include "node/cli/commands/leave.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/cli/agent/job_view.h"
 #include "node/cli/agent/option.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/agent/trigger_view.h"

@@ -2,11 +2,9 @@
 #include <string.h>
 
 #include "crdt/scope.h"
-#include "node/cli/agent/job_view.h"
 #include "node/cli/agent/option.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
-#include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
 #include "node/core/calendar/duration.h"
 #include "node/core/calendar/trigger_error.h"

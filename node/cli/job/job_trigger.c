@@ -1,6 +1,5 @@
 #include "node/cli/job/job_trigger.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,6 +1,5 @@
 #include "node/cli/job/job_yaml.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "node/cli/job/job_plain.h"

@@ -1,7 +1,6 @@
 #include "node/cli/job/zone_file.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,5 @@
 #include "node/cli/output/document.h"
 
-#include <stdlib.h>
-
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/core/calendar/instant.h"

@@ -1,7 +1,5 @@
 #include "node/cli/output/local_time.h"
 
-#include <stdio.h>
-
 #include "node/core/calendar/calendar.h"
 #include "node/core/calendar/zone.h"
 
