@@ -1,4 +1,4 @@
-// The table itself: names, options, help. Order is the order of `katydid help`.
+// The table of commands, and the way into them. Order is the order of `katydid help`.
 // Help texts hold no quotes of any kind, so that completion scripts can carry them as they are.
 #include "node/cli/command.h"
 

@@ -60,14 +60,10 @@ static int refuse_option(const struct command_line *line, const struct options *
 
 static int take_value(struct command_line *line, const struct command_option *option, const char *text)
 {
-    if (strcmp(option->name, "help") == 0) {
-        line->wants_help = true;
-        return 0;
-    }
     if (!option->is_repeatable && option->argument && command_line_find(line, option->name))
         return print_usage("`--%s` is given twice; once is all it takes", option->name);
     line->values = base_resize(line->values, line->value_count + 1, sizeof *line->values);
-    line->values[line->value_count++] = (struct command_value){option, text ? text : ""};
+    line->values[line->value_count++] = (struct command_value){option, text};
     return 0;
 }
 
@@ -94,14 +90,14 @@ static int parse_option(struct words *words, const struct options *options, stru
     const char *word = words->items[words->at++], *equals = strchr(word, '=');
     const struct command_option *option =
         find_option(options, word, equals ? (size_t)(equals - word) : strlen(word));
-    if (strcmp(word, "-h") == 0) {
+    if (strcmp(word, "-h") == 0 || strcmp(word, "--help") == 0) {
         line->wants_help = true;
         return 0;
     }
     if (!option || (equals && !option->argument))
         return refuse_option(line, options, word);
     if (!option->argument)
-        return take_value(line, option, NULL);
+        return take_value(line, option, "");
     if (equals)
         return take_value(line, option, equals + 1);
     if (words->at == words->count)

@@ -49,19 +49,6 @@ static bool ask(const char *question, char **ret_answer)
     return part > 0;
 }
 
-static int ask_again(char **passphrase)
-{
-    char *again = NULL;
-    if (!ask("again: ", &again) || strcmp(again, *passphrase) != 0) {
-        passphrase_wipe(again);
-        passphrase_wipe(*passphrase);
-        *passphrase = NULL;
-        return print_failure("the two passphrases differ; nothing was done");
-    }
-    passphrase_wipe(again);
-    return COMMAND_DONE;
-}
-
 int passphrase_ask(bool is_new, char **ret_passphrase)
 {
     const char *given = getenv("KATYDID_PASSPHRASE");
@@ -72,7 +59,14 @@ int passphrase_ask(bool is_new, char **ret_passphrase)
     if (!ask(is_new ? "passphrase for the new keys: " : "passphrase: ", ret_passphrase))
         return print_failure(
             "the key needs a passphrase and there is no terminal to ask on; set KATYDID_PASSPHRASE");
-    return is_new ? ask_again(ret_passphrase) : COMMAND_DONE;
+    char *again = NULL;
+    bool is_sure = !is_new || (ask("again: ", &again) && strcmp(again, *ret_passphrase) == 0);
+    passphrase_wipe(again);
+    if (is_sure)
+        return COMMAND_DONE;
+    passphrase_wipe(*ret_passphrase);
+    *ret_passphrase = NULL;
+    return print_failure("the two passphrases differ; nothing was done");
 }
 
 void passphrase_wipe(char *passphrase)

@@ -1,5 +1,5 @@
 // `agent`: this process becomes the runner, which starts the network process itself: the same program, with
-// COMMAND_NETWORK_PROCESS as its first word.
+// CHILD_ARGUMENT as its first word.
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -29,18 +29,15 @@ struct editing {
 
 static int write_text(struct editing *editing)
 {
-    struct buffer text = {0};
     static const char HEAD[] =
         "# Save and leave the editor to sign this as the next version; leave it unchanged to do nothing.\n"
         "katydid: 1\njobs:\n";
     snprintf(editing->path, sizeof editing->path, "/tmp/katydid-edit-XXXXXX.yaml");
     int file = mkstemps(editing->path, (int)strlen(".yaml"));
-    buffer_add_text(&text, HEAD);
-    buffer_add(&text, editing->before.data, editing->before.size);
-    bool is_written = file >= 0 && write(file, text.data, text.size) == (ssize_t)text.size;
+    bool is_written = file >= 0 && dprintf(file, "%s%.*s", HEAD, (int)editing->before.size,
+                                           (const char *)editing->before.data) > 0;
     if (file >= 0)
         close(file);
-    buffer_deinit(&text);
     return is_written ? COMMAND_DONE : print_failure("%s: %s", editing->path, strerror(errno));
 }
 

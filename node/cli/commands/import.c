@@ -14,10 +14,10 @@
 #include "node/cli/commands.h"
 #include "node/cli/job/crontab_import.h"
 #include "node/cli/job/job_set.h"
+#include "node/cli/job/job_yaml.h"
 #include "node/cli/job/run_parts.h"
 #include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/terminal.h"
 #include "node/io/runner/trust/pin.h"
 #include "proto/name.h"
 
@@ -178,20 +178,12 @@ static int take_sources(const struct command_line *line, struct crontab_import *
 static void print_result(const struct command_line *line, const struct crontab_import *import)
 {
     if (command_line_has(line, "diff")) {
-        struct buffer map = {0};
-        terminal_escape(buffer_view(&import->map), TERMINAL_MANY_LINES, &map);
-        fwrite(map.size ? map.data : (const uint8_t *)"", 1, map.size, stdout);
+        print_lines(buffer_view(&import->map));
         putchar('\n');
-        buffer_deinit(&map);
-        return;
+    } else {
+        job_yaml_print_file(buffer_view(&import->yaml), import->job_count > 0);
     }
-    printf("katydid: 1\njobs:%s\n", import->job_count ? "" : " {}");
-    fwrite(import->yaml.size ? import->yaml.data : (const uint8_t *)"", 1, import->yaml.size, stdout);
-}
-
-// Says what was left, so that it is seen even when the file goes straight into `apply -`.
-static void print_left(const struct crontab_import *import)
-{
+    // Says what was left, so that it is seen even when the file goes straight into `apply -`.
     print_notice("%zu lines: %zu jobs, %zu settings, %zu not carried over%s", import->line_count,
                  import->job_count, import->setting_count, import->left_count,
                  import->left_count ? "; --diff shows each with its reason" : "");
@@ -230,7 +222,6 @@ int commands_import(const struct command_line *line)
         status = take_sources(line, &import, &source);
     if (status == COMMAND_DONE) {
         print_result(line, &import);
-        print_left(&import);
         status = import.left_count ? COMMAND_PARTIAL : COMMAND_DONE;
     }
     crontab_import_deinit(&import);

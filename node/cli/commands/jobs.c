@@ -111,12 +111,10 @@ static struct print_text time_of(const struct shown *shown, int64_t at_ms)
 
 static void print_definition(const struct definition *definition, const char *name)
 {
-    struct buffer yaml = {0}, harmless = {0};
+    struct buffer yaml = {0};
     job_yaml_print(definition, name, &yaml);
-    terminal_escape(buffer_view(&yaml), TERMINAL_MANY_LINES, &harmless);
-    fwrite(harmless.data, 1, harmless.size, stdout);
+    print_lines(buffer_view(&yaml));
     buffer_deinit(&yaml);
-    buffer_deinit(&harmless);
 }
 
 static void print_signature(const struct shown *shown)
@@ -278,8 +276,7 @@ int commands_export(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = job_view_each(&session.client, &session.trust, add_job, &yaml);
     if (status == COMMAND_DONE)
-        printf("katydid: 1\njobs:%s\n%.*s", yaml.size ? "" : " {}", (int)yaml.size,
-               yaml.size ? (const char *)yaml.data : "");
+        job_yaml_print_file(buffer_view(&yaml), yaml.size > 0);
     buffer_deinit(&yaml);
     session_close(&session);
     return status;

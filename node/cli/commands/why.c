@@ -129,31 +129,13 @@ struct telling {
     bool is_json;
     bool is_asked; // for a time
     bool has_why;
-    struct control_why why; // texts owned by `texts`
+    struct control_why why; // texts live until the client sends again
     struct why_upstream upstream;
-    struct arena texts;
     struct grid grid;
     json_t *story;
     int64_t now_ms;
     int64_t last_at_ms;
 };
-
-static const char *keep_text(struct telling *telling, const char *text)
-{
-    telling->texts.ceiling = SIZE_MAX;
-    return arena_text(&telling->texts, bytes_of_text(text));
-}
-
-static void take_why(struct telling *telling, const struct control_why *why)
-{
-    telling->has_why = true;
-    telling->why = *why;
-    telling->why.job = keep_text(telling, why->job);
-    telling->why.reason = keep_text(telling, why->reason);
-    telling->why.owner = keep_text(telling, why->owner);
-    telling->why.node = keep_text(telling, why->node);
-    telling->why.trigger_text = keep_text(telling, why->trigger_text);
-}
 
 static void take_story(struct telling *telling, const struct control_story *story)
 {
@@ -282,10 +264,13 @@ static int tell(struct client *client, const struct control_request *request, st
     grid_init(&telling->grid, headings, COUNT_OF(headings));
     client_send(client, request);
     while (client_next(client, CONTROL_REPLY_END, &reply)) {
-        if (reply.kind == CONTROL_REPLY_WHY)
-            take_why(telling, &reply.is.why);
-        else if (reply.kind == CONTROL_REPLY_STORY)
+        if (reply.kind == CONTROL_REPLY_WHY) {
+            telling->has_why = true;
+            telling->why = reply.is.why;
+            client_keep(client);
+        } else if (reply.kind == CONTROL_REPLY_STORY) {
             take_story(telling, &reply.is.story);
+        }
     }
     if (!telling->has_why)
         return client_end(client);
@@ -349,6 +334,5 @@ int commands_why(const struct command_line *line)
         status = ask(line, name, &telling);
     json_decref(telling.story);
     grid_deinit(&telling.grid);
-    arena_deinit(&telling.texts);
     return status;
 }

@@ -1,5 +1,6 @@
 #include "node/cli/job/job_yaml.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "node/cli/job/job_plain.h"
@@ -271,4 +272,11 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
     job_plain_print(out, definition, JOB_PLAIN_HOW);
     add_retry(out, definition);
     add_keep(out, definition);
+}
+
+void job_yaml_print_file(struct bytes jobs, bool has_jobs)
+{
+    printf("katydid: 1\njobs:%s\n", has_jobs ? "" : " {}");
+    if (jobs.size)
+        fwrite(jobs.data, 1, jobs.size, stdout);
 }

@@ -57,6 +57,15 @@ void print_line(const char *format, ...)
     WRITE_LINE(stdout, "", format);
 }
 
+void print_lines(struct bytes text)
+{
+    struct buffer harmless = {0};
+    terminal_escape(text, TERMINAL_MANY_LINES, &harmless);
+    if (harmless.size)
+        fwrite(harmless.data, 1, harmless.size, stdout);
+    buffer_deinit(&harmless);
+}
+
 struct print_text print_format(const char *format, ...)
 {
     struct print_text printed;

@@ -25,6 +25,8 @@ void print_notice(const char *format, ...) PRINTF_LIKE(1, 2);
 
 // printf to stdout, made harmless.
 void print_line(const char *format, ...) PRINTF_LIKE(1, 2);
+// The same of a text whose newlines and tabs stay; none is added.
+void print_lines(struct bytes text);
 
 // printf into memory; nothing is made harmless here.
 struct print_text print_format(const char *format, ...) PRINTF_LIKE(1, 2); // cut to size
