@@ -10,10 +10,10 @@
 
 static uint64_t find_generation(struct sim_disk *disk)
 {
-    sqlite3_stmt *statement = database_prepare(&disk->database, SQL_META_FIND);
+    sqlite3_stmt *statement = database_prepare(&disk->database, "SELECT value FROM meta WHERE key = ?1",
+                                               SQL_VALUES(SQL_TEXT(MEMBER_GENERATION_META)));
     struct reader reader;
     int outcome;
-    database_bind_text(statement, 1, MEMBER_GENERATION_META);
     bool is_there = database_next(&disk->database, statement, &outcome);
     assert(outcome == 0);
     if (!is_there)

@@ -41,12 +41,9 @@ void sim_liar_take(struct sim_node *liar, const struct sim_node *to, const char 
 // on as any other does: the row holds a place, and what comes with the same id is not taken in.
 static void know_own_lie(struct database *database, const struct hash *record, struct bytes envelope)
 {
-    sqlite3_stmt *statement = database_prepare(database, SQL_LEDGER_ADD);
-    database_bind_hash(statement, 1, record);
-    database_bind_number(statement, 2, 0);
-    database_bind_number(statement, 3, 0);
-    database_bind_bytes(statement, 4, envelope);
-    const int outcome = database_run(database, statement);
+    const int outcome = database_run(
+        database, "INSERT OR IGNORE INTO ledger (id, kind, size, envelope) VALUES (?1, 0, 0, ?2)",
+        SQL_VALUES(SQL_HASH(*record), SQL_BYTES(envelope)));
     assert(outcome == 0);
 }
 

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/io/store/schema.h"
@@ -55,7 +56,7 @@ static int set_up(struct database *database)
                                              "PRAGMA mmap_size = 0; PRAGMA cache_size = -1024;"
                                              "PRAGMA trusted_schema = OFF; PRAGMA cell_size_check = ON");
     if (!outcome)
-        outcome = database_number(database, SQL_PAGE_COUNT, &pages);
+        outcome = database_number(database, "PRAGMA page_count", NULL, &pages);
     if (!outcome && !pages) {
         snprintf(text, sizeof text, "PRAGMA page_size = %d; PRAGMA auto_vacuum = INCREMENTAL",
                  DATABASE_PAGE_SIZE);
@@ -73,7 +74,7 @@ static int check(struct database *database)
 {
     enum { CHECKED_BYTES_MAX = 8 * 1024 * 1024 };
     int64_t pages = 0;
-    int outcome = database_number(database, SQL_PAGE_COUNT, &pages);
+    int outcome = database_number(database, "PRAGMA page_count", NULL, &pages);
     if (outcome || pages > CHECKED_BYTES_MAX / DATABASE_PAGE_SIZE)
         return outcome;
     sqlite3_stmt *statement = NULL;
@@ -113,28 +114,54 @@ int database_open(struct database *database, const char *path, const struct stor
 
 void database_deinit(struct database *database)
 {
-    for (size_t i = 0; i < SQL_COUNT; i++)
-        sqlite3_finalize(database->statements[i]);
+    for (size_t i = 0; i < database->prepared_count; i++)
+        sqlite3_finalize(database->prepared[i].statement);
+    free(database->prepared);
     sqlite3_close(database->connection);
     quota_deinit(&database->quota);
     *database = (struct database){0};
 }
 
-sqlite3_stmt *database_prepare(struct database *database, enum sql sql)
+static sqlite3_stmt *find_statement(struct database *database, const char *sql)
 {
-    sqlite3_stmt **statement = &database->statements[sql];
-    if (!*statement) {
-        int result = sqlite3_prepare_v3(database->connection, sql_text(sql), -1, SQLITE_PREPARE_PERSISTENT,
-                                        statement, NULL);
-        // A statement that does not compile is our mistake, unless the disk garbled the tables.
-        if (result != SQLITE_OK) {
-            database->unprepared = database_outcome(database, result);
-            return NULL;
-        }
+    sqlite3_stmt *statement;
+    for (size_t i = 0; i < database->prepared_count; i++)
+        if (database->prepared[i].sql == sql)
+            return database->prepared[i].statement;
+    int result =
+        sqlite3_prepare_v3(database->connection, sql, -1, SQLITE_PREPARE_PERSISTENT, &statement, NULL);
+    // A statement that does not compile is our mistake, unless the disk garbled the tables.
+    if (result != SQLITE_OK) {
+        database->unprepared = database_outcome(database, result);
+        return NULL;
     }
-    sqlite3_reset(*statement);
-    sqlite3_clear_bindings(*statement);
-    return *statement;
+    *APPEND(database->prepared, database->prepared_count, database->prepared_capacity) =
+        (struct database_statement){sql, statement};
+    return statement;
+}
+
+static void bind_value(sqlite3_stmt *statement, int index, const struct sql_value *value)
+{
+    if (value->type == SQLITE_INTEGER)
+        sqlite3_bind_int64(statement, index, value->number);
+    else if (value->type == SQLITE_TEXT)
+        sqlite3_bind_text(statement, index, value->text, -1, SQLITE_STATIC);
+    else if (value->type == SQLITE_BLOB && value->bytes.size)
+        sqlite3_bind_blob64(statement, index, value->bytes.data, value->bytes.size, SQLITE_STATIC);
+    else if (value->type == SQLITE_BLOB)
+        sqlite3_bind_zeroblob(statement, index, 0);
+}
+
+sqlite3_stmt *database_prepare(struct database *database, const char *sql, const struct sql_value *values)
+{
+    sqlite3_stmt *statement = find_statement(database, sql);
+    if (!statement)
+        return NULL;
+    sqlite3_reset(statement);
+    sqlite3_clear_bindings(statement);
+    for (int i = 0; values && values[i].type && i < sqlite3_bind_parameter_count(statement); i++)
+        bind_value(statement, i + 1, &values[i]);
+    return statement;
 }
 
 bool database_next(struct database *database, sqlite3_stmt *statement, int *ret_outcome)
@@ -146,49 +173,47 @@ bool database_next(struct database *database, sqlite3_stmt *statement, int *ret_
     return result == SQLITE_ROW;
 }
 
-int database_run(struct database *database, sqlite3_stmt *statement)
+int database_run(struct database *database, const char *sql, const struct sql_value *values)
 {
     int outcome;
+    sqlite3_stmt *statement = database_prepare(database, sql, values);
     while (database_next(database, statement, &outcome))
         ;
     return outcome;
 }
 
-int database_number(struct database *database, enum sql sql, int64_t *ret_number)
+int database_number(struct database *database, const char *sql, const struct sql_value *values,
+                    int64_t *ret_number)
 {
     int outcome;
-    sqlite3_stmt *statement = database_prepare(database, sql);
-    *ret_number = database_next(database, statement, &outcome) ? sqlite3_column_int64(statement, 0) : 0;
+    sqlite3_stmt *statement = database_prepare(database, sql, values);
+    if (database_next(database, statement, &outcome) && sqlite3_column_type(statement, 0) != SQLITE_NULL)
+        *ret_number = sqlite3_column_int64(statement, 0);
     sqlite3_reset(statement);
     return outcome;
 }
 
-static int run_plain(struct database *database, enum sql sql)
-{
-    return database_run(database, database_prepare(database, sql));
-}
-
 int database_begin(struct database *database)
 {
-    return run_plain(database, SQL_BEGIN);
+    return database_run(database, "BEGIN", NULL);
 }
 
 // A failed statement may have rolled back by itself. Cached statements are reset first: one that still
 // runs would keep the transaction open.
 static void rollback(struct database *database)
 {
-    for (size_t i = 0; i < SQL_COUNT; i++)
-        sqlite3_reset(database->statements[i]);
+    for (size_t i = 0; i < database->prepared_count; i++)
+        sqlite3_reset(database->prepared[i].statement);
     if (sqlite3_get_autocommit(database->connection))
         return;
-    int outcome = run_plain(database, SQL_ROLLBACK);
+    int outcome = database_run(database, "ROLLBACK", NULL);
     (void)outcome; // nothing is left to do about it; the next begin tells
 }
 
 int database_end(struct database *database, int outcome)
 {
     if (!outcome)
-        outcome = run_plain(database, SQL_COMMIT);
+        outcome = database_run(database, "COMMIT", NULL);
     if (outcome)
         rollback(database);
     return outcome;
@@ -206,39 +231,16 @@ int database_checkpoint(struct database *database, bool truncate)
     return outcome;
 }
 
-void database_bind_bytes(sqlite3_stmt *statement, int index, struct bytes value)
-{
-    if (value.size)
-        sqlite3_bind_blob64(statement, index, value.data, value.size, SQLITE_STATIC);
-    else
-        sqlite3_bind_zeroblob(statement, index, 0);
-}
-
-void database_bind_text(sqlite3_stmt *statement, int index, const char *value)
-{
-    sqlite3_bind_text(statement, index, value, -1, SQLITE_STATIC);
-}
-
-void database_bind_number(sqlite3_stmt *statement, int index, int64_t value)
-{
-    sqlite3_bind_int64(statement, index, value);
-}
-
-void database_bind_id(sqlite3_stmt *statement, int index, const struct node_id *id)
-{
-    database_bind_bytes(statement, index, bytes_of(id->b, node_id_is_zero(id) ? 0 : sizeof id->b));
-}
-
-void database_bind_hash(sqlite3_stmt *statement, int index, const struct hash *hash)
-{
-    if (hash_is_zero(hash))
-        sqlite3_bind_null(statement, index);
-    else
-        database_bind_bytes(statement, index, bytes_of(hash->b, sizeof hash->b));
-}
-
 struct bytes database_column_bytes(sqlite3_stmt *statement, int index)
 {
     const void *data = sqlite3_column_blob(statement, index);
     return bytes_of(data, (size_t)sqlite3_column_bytes(statement, index));
+}
+
+bool database_column_id(sqlite3_stmt *statement, int index, void *out, size_t size)
+{
+    struct bytes value = database_column_bytes(statement, index);
+    if (value.size == size)
+        memcpy(out, value.data, size);
+    return value.size == size;
 }

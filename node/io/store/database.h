@@ -7,8 +7,6 @@
 #ifndef NODE_IO_STORE_DATABASE_H
 #define NODE_IO_STORE_DATABASE_H
 
-#include <sqlite3.h>
-
 #include "node/io/store/digests.h"
 #include "node/io/store/quota.h"
 #include "node/io/store/sql.h"
@@ -23,10 +21,16 @@ enum {
     DATABASE_JOURNAL_SIZE_MAX = 1024 * 1024,
 };
 
+struct database_statement {
+    const char *sql;
+    sqlite3_stmt *statement; // owned
+};
+
 struct database {
     sqlite3 *connection;                 // owned
-    sqlite3_stmt *statements[SQL_COUNT]; // owned, prepared at first use
-    int log_pages;                       // length of the write-ahead log after the last commit
+    struct database_statement *prepared; // owned, in the order of their first use
+    size_t prepared_count, prepared_capacity;
+    int log_pages; // length of the write-ahead log after the last commit
     int checkpoint_pages;
     int unprepared; // why the last statement that could not be prepared was not
     struct digests digests;
@@ -41,16 +45,19 @@ void database_deinit(struct database *database);
 int database_outcome(struct database *database, int result);
 int database_execute(struct database *database, const char *text) WARN_UNUSED;
 
-// A statement without bindings, ready for them. NULL on a damaged database: then it can be bound and read all
-// the same, and running it says what is wrong.
-sqlite3_stmt *database_prepare(struct database *database, enum sql sql) WARN_UNUSED;
-// Runs it to its end, dropping rows.
-int database_run(struct database *database, sqlite3_stmt *statement) WARN_UNUSED;
+// A statement with its values (NULL: none), ready to run. It is prepared once, and known again by the address
+// of `sql`, which is a constant. NULL on a damaged database: then it can be read all the same, and running it
+// says what is wrong.
+sqlite3_stmt *database_prepare(struct database *database, const char *sql,
+                               const struct sql_value *values) WARN_UNUSED;
 // Whether there is another row. False at the end of them, where *ret_outcome is 0, and on a failure; then the
 // statement is reset.
 bool database_next(struct database *database, sqlite3_stmt *statement, int *ret_outcome) WARN_UNUSED;
-// Runs a statement without parameters; the first column of its first row, 0 without one.
-int database_number(struct database *database, enum sql sql, int64_t *ret_number) WARN_UNUSED;
+// Prepares it and runs it to its end, dropping rows.
+int database_run(struct database *database, const char *sql, const struct sql_value *values) WARN_UNUSED;
+// The first column of its first row; *ret_number stays where there is none, or NULL.
+int database_number(struct database *database, const char *sql, const struct sql_value *values,
+                    int64_t *ret_number) WARN_UNUSED;
 
 int database_begin(struct database *database) WARN_UNUSED;
 // Where `outcome` is 0 it is made durable, else rolled back. Returns what came of it.
@@ -58,12 +65,8 @@ int database_end(struct database *database, int outcome) WARN_UNUSED;
 // Copies the log back when it has grown long, or whenever asked; with `truncate` the log's file shrinks.
 int database_checkpoint(struct database *database, bool truncate) WARN_UNUSED;
 
-// Bindings live until the statement runs again. Zero ids and hashes are bound as NULL.
-void database_bind_bytes(sqlite3_stmt *statement, int index, struct bytes value);
-void database_bind_text(sqlite3_stmt *statement, int index, const char *value);
-void database_bind_number(sqlite3_stmt *statement, int index, int64_t value);
-void database_bind_id(sqlite3_stmt *statement, int index, const struct node_id *id);
-void database_bind_hash(sqlite3_stmt *statement, int index, const struct hash *hash);
 struct bytes database_column_bytes(sqlite3_stmt *statement, int index); // until the next step
+// False, and `out` stays, unless it has just this size.
+bool database_column_id(sqlite3_stmt *statement, int index, void *out, size_t size);
 
 #endif

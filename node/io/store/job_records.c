@@ -4,16 +4,22 @@
 #include <stdlib.h>
 #include <string.h>
 
+static void emit_list(struct reading *reading, struct bytes list)
+{
+    reading_emit(reading, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
+}
+
 int job_records_names(struct reading *reading, const struct effect_query *query, bool *ret_more)
 {
+    static const char next[] = "SELECT MIN(job) FROM (SELECT MIN(job) AS job FROM item WHERE job > ?1 UNION "
+                               "ALL SELECT MIN(job) FROM cursor WHERE job > ?1)";
     char last[NAME_JOB_ROOM] = {0};
     struct buffer names = {0};
     uint32_t count = 0;
     int outcome = 0;
     memcpy(last, query->job, MIN_OF(strlen(query->job), sizeof last - 1));
     while (!outcome) {
-        sqlite3_stmt *statement = database_prepare(reading->database, SQL_JOB_NEXT);
-        database_bind_text(statement, 1, last);
+        sqlite3_stmt *statement = database_prepare(reading->database, next, SQL_VALUES(SQL_TEXT(last)));
         const char *name = database_next(reading->database, statement, &outcome)
                                ? (const char *)sqlite3_column_text(statement, 0)
                                : NULL;
@@ -27,9 +33,8 @@ int job_records_names(struct reading *reading, const struct effect_query *query,
         buffer_add(&names, last, strlen(last) + 1);
         count++;
     }
-    const struct event_row row = {.kind = EVENT_ROW_LIST, .is.list = buffer_view(&names)};
     if (!outcome)
-        reading_emit(reading, &row, NULL);
+        emit_list(reading, buffer_view(&names));
     buffer_deinit(&names);
     return outcome;
 }
@@ -52,52 +57,36 @@ static void add_row(struct rows *rows, int64_t ledger, int64_t at_ms)
     *APPEND(rows->items, rows->count, rows->capacity) = (struct found){ledger, at_ms};
 }
 
-static int gather(struct database *database, sqlite3_stmt *statement, struct rows *rows)
+static int gather(struct database *database, const char *sql, const struct sql_value *values,
+                  struct rows *rows)
 {
     int outcome;
+    sqlite3_stmt *statement = database_prepare(database, sql, values);
     while (database_next(database, statement, &outcome))
         add_row(rows, sqlite3_column_int64(statement, 0), sqlite3_column_int64(statement, 1));
     return outcome;
 }
 
-// What a run said is dated like its end.
-static int gather_output(struct database *database, const struct run_id *run, int64_t at_ms,
-                         struct rows *rows)
-{
-    sqlite3_stmt *statement = database_prepare(database, SQL_RUN_OUTPUT);
-    database_bind_bytes(statement, 1, bytes_of(run->b, sizeof run->b));
-    database_bind_number(statement, 2, at_ms);
-    return gather(database, statement, rows);
-}
-
+// Newest first; a run's end comes before its beginning, and what it said is dated like its end.
 static int gather_items(struct database *database, const char *job, int64_t from_ms, struct rows *rows)
 {
-    struct run_id last_run = {{0}};
+    static const char sql[] = "SELECT ledger, at, last, run FROM item WHERE job = ?1 AND last >= ?2 ORDER BY "
+                              "last DESC, run, at DESC";
+    struct run_id run, last_run = {{0}};
     int outcome = 0;
-    sqlite3_stmt *statement = database_prepare(database, SQL_JOB_ITEMS);
-    database_bind_text(statement, 1, job);
-    database_bind_number(statement, 2, from_ms);
+    sqlite3_stmt *statement = database_prepare(database, sql, SQL_VALUES(SQL_TEXT(job), SQL_NUMBER(from_ms)));
     while (!outcome && database_next(database, statement, &outcome)) {
         int64_t at_ms = sqlite3_column_int64(statement, 1);
-        struct bytes run = database_column_bytes(statement, 3);
         add_row(rows, sqlite3_column_int64(statement, 0), at_ms);
         rows->oldest_ms = sqlite3_column_int64(statement, 2);
-        if (run.size != sizeof last_run.b || memcmp(run.data, last_run.b, run.size) == 0)
+        if (!database_column_id(statement, 3, run.b, sizeof run.b) || run_id_equal(&run, &last_run))
             continue;
-        memcpy(last_run.b, run.data, run.size);
-        outcome = gather_output(database, &last_run, at_ms, rows);
+        last_run = run;
+        outcome = gather(database, "SELECT ledger, ?2 FROM segment WHERE run = ?1",
+                         SQL_VALUES(SQL_ID(last_run), SQL_NUMBER(at_ms)), rows);
     }
     sqlite3_reset(statement);
     return outcome;
-}
-
-// They are always new: one takes the place of an older one, wherever that was.
-static int gather_cursors(struct database *database, const char *job, struct rows *rows)
-{
-    sqlite3_stmt *statement = database_prepare(database, SQL_JOB_CURSORS);
-    database_bind_text(statement, 1, job);
-    database_bind_number(statement, 2, INT64_MAX);
-    return gather(database, statement, rows);
 }
 
 struct named { // a record
@@ -133,14 +122,11 @@ static uint8_t order_of(int64_t kind)
 static int name_row(struct database *database, int64_t ledger, struct named *ret_named, bool *ret_found)
 {
     int outcome;
-    sqlite3_stmt *statement = database_prepare(database, SQL_LEDGER_ID);
-    database_bind_number(statement, 1, ledger);
+    sqlite3_stmt *statement = database_prepare(database, "SELECT id, kind FROM ledger WHERE row = ?1",
+                                               SQL_VALUES(SQL_NUMBER(ledger)));
     if (!database_next(database, statement, &outcome))
         return outcome;
-    struct bytes id = database_column_bytes(statement, 0);
-    *ret_found = id.size == sizeof ret_named->id.b;
-    if (*ret_found)
-        memcpy(ret_named->id.b, id.data, id.size);
+    *ret_found = database_column_id(statement, 0, ret_named->id.b, sizeof ret_named->id.b);
     ret_named->order = order_of(sqlite3_column_int64(statement, 1));
     sqlite3_reset(statement);
     return 0;
@@ -172,8 +158,10 @@ static int find_records(struct database *database, const struct effect_query *qu
 {
     struct rows rows = {.oldest_ms = INT64_MAX};
     int outcome = gather_items(database, query->job, from_ms, &rows);
+    // Cursors are always new: one takes the place of an older one, wherever that was.
     if (!outcome)
-        outcome = gather_cursors(database, query->job, &rows);
+        outcome = gather(database, "SELECT ledger, ?2 FROM cursor WHERE job = ?1",
+                         SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(INT64_MAX)), &rows);
     if (!outcome)
         outcome = name_rows(database, &rows, query->until_ms, records);
     free(rows.items);
@@ -181,24 +169,19 @@ static int find_records(struct database *database, const struct effect_query *qu
     return outcome;
 }
 
-// Of due times before it none counts.
+// Of due times before it none counts: the latest of a time, and the due times of the nth item and of the nth
+// due time.
 static int find_start(struct database *database, const struct effect_query *query, int64_t *ret_from_ms)
 {
-    int outcome;
-    sqlite3_stmt *statement = database_prepare(database, SQL_JOB_START);
-    database_bind_text(statement, 1, query->job);
-    database_bind_number(statement, 2, query->since_ms);
-    database_bind_number(statement, 3, (int64_t)query->limit - 1);
-    database_bind_number(statement, 4, (int64_t)(query->keep_runs ? query->keep_runs : query->limit) - 1);
-    if (database_next(database, statement, &outcome))
-        *ret_from_ms = sqlite3_column_int64(statement, 0);
-    sqlite3_reset(statement);
-    return outcome;
-}
-
-static void emit_list(struct reading *reading, struct bytes list)
-{
-    reading_emit(reading, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
+    static const char sql[] =
+        "SELECT MAX(last) FROM (SELECT ?2 AS last UNION ALL SELECT * FROM (SELECT last FROM item WHERE job = "
+        "?1 ORDER BY last DESC LIMIT 1 OFFSET ?3) UNION ALL SELECT * FROM (SELECT DISTINCT last FROM item "
+        "WHERE job = ?1 ORDER BY last DESC LIMIT 1 OFFSET ?4))";
+    int64_t limit = query->limit, kept = query->keep_runs ? query->keep_runs : limit;
+    return database_number(database, sql,
+                           SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms),
+                                      SQL_NUMBER(limit - 1), SQL_NUMBER(kept - 1)),
+                           ret_from_ms);
 }
 
 static void add_ids(const struct records *records, unsigned first_window, unsigned end, struct buffer *ids)
@@ -259,14 +242,10 @@ int job_records_digests(struct reading *reading, const struct effect_query *quer
 
 // --- records by their ids ---
 
-int job_records_row(struct database *database, enum sql sql, const uint8_t *id, int64_t *ret_ledger)
+int job_records_row(struct database *database, const uint8_t *id, int64_t *ret_ledger)
 {
-    int outcome;
-    sqlite3_stmt *statement = database_prepare(database, sql);
-    database_bind_bytes(statement, 1, bytes_of(id, HASH_SIZE));
-    *ret_ledger = database_next(database, statement, &outcome) ? sqlite3_column_int64(statement, 0) : 0;
-    sqlite3_reset(statement);
-    return outcome;
+    return database_number(database, "SELECT row FROM ledger WHERE id = ?1",
+                           SQL_VALUES(SQL_BYTES(bytes_of(id, HASH_SIZE))), ret_ledger);
 }
 
 int job_records_find(struct reading *reading, const struct effect_query *query)
@@ -275,11 +254,9 @@ int job_records_find(struct reading *reading, const struct effect_query *query)
     reading->is_ordered = true;
     for (size_t at = 0; at + HASH_SIZE <= query->ids.size && !outcome; at += HASH_SIZE) {
         struct reading_reference reference = {0};
-        outcome =
-            job_records_row(reading->database, SQL_LEDGER_FIND, query->ids.data + at, &reference.ledger);
-        if (outcome || !reference.ledger)
-            continue;
-        *APPEND(reading->references, reading->count, reading->capacity) = reference;
+        outcome = job_records_row(reading->database, query->ids.data + at, &reference.ledger);
+        if (!outcome && reference.ledger)
+            *APPEND(reading->references, reading->count, reading->capacity) = reference;
     }
     return outcome;
 }
@@ -289,10 +266,13 @@ int job_records_missing(struct reading *reading, const struct effect_query *quer
     struct buffer missing = {0};
     int outcome = 0;
     for (size_t at = 0; at + HASH_SIZE <= query->ids.size && !outcome; at += HASH_SIZE) {
-        int64_t ledger;
-        outcome = job_records_row(reading->database, SQL_LEDGER_FIND_WHOLE, query->ids.data + at, &ledger);
+        struct bytes id = bytes_of(query->ids.data + at, HASH_SIZE);
+        int64_t ledger = 0;
+        outcome =
+            database_number(reading->database, "SELECT row FROM ledger WHERE id = ?1 AND id NOT IN torn",
+                            SQL_VALUES(SQL_BYTES(id)), &ledger);
         if (!outcome && !ledger)
-            buffer_add(&missing, query->ids.data + at, HASH_SIZE);
+            buffer_add(&missing, id.data, id.size);
     }
     if (!outcome)
         emit_list(reading, buffer_view(&missing));

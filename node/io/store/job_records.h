@@ -20,7 +20,7 @@ int job_records_find(struct reading *reading, const struct effect_query *query) 
 // EFFECT_QUERY_MISSING, one row.
 int job_records_missing(struct reading *reading, const struct effect_query *query) WARN_UNUSED;
 
-// The row of the ledger that SQL_LEDGER_FIND or _FIND_WHOLE finds by this id, of HASH_SIZE bytes; 0: none.
-int job_records_row(struct database *database, enum sql sql, const uint8_t *id, int64_t *ret_ledger);
+// The row of the ledger with this id, of HASH_SIZE bytes; *ret_ledger stays where there is none.
+int job_records_row(struct database *database, const uint8_t *id, int64_t *ret_ledger) WARN_UNUSED;
 
 #endif

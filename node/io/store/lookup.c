@@ -6,19 +6,24 @@
 #include "node/io/store/job_records.h"
 #include "node/io/store/ranges.h"
 
+static int gather(struct reading *reading, const char *sql, const struct sql_value *values)
+{
+    return reading_gather(reading, database_prepare(reading->database, sql, values));
+}
+
 static int load_kinds(struct reading *reading, enum envelope_kind first, enum envelope_kind last)
 {
-    sqlite3_stmt *statement = database_prepare(reading->database, SQL_RECORD_KINDS);
+    static const char sql[] =
+        "SELECT id, envelope FROM record WHERE kind BETWEEN ?1 AND ?2 ORDER BY kind, number, row";
+    sqlite3_stmt *statement =
+        database_prepare(reading->database, sql, SQL_VALUES(SQL_NUMBER(first), SQL_NUMBER(last)));
     int outcome = 0;
-    database_bind_number(statement, 1, first);
-    database_bind_number(statement, 2, last);
     while (!reading->stopped && database_next(reading->database, statement, &outcome)) {
         struct event_row row = {.kind = EVENT_ROW_RECORD, .envelope = database_column_bytes(statement, 1)};
-        struct bytes id = database_column_bytes(statement, 0);
         struct envelope envelope;
-        if (id.size != sizeof row.record.b || envelope_parse(row.envelope, &envelope))
+        if (!database_column_id(statement, 0, row.record.b, sizeof row.record.b) ||
+            envelope_parse(row.envelope, &envelope))
             continue;
-        memcpy(row.record.b, id.data, id.size);
         row.signer = envelope.signer;
         reading_emit(reading, &row, NULL);
     }
@@ -43,7 +48,7 @@ static int load_records(struct reading *reading)
 
 static int load_meta(struct reading *reading)
 {
-    sqlite3_stmt *statement = database_prepare(reading->database, SQL_META_ALL);
+    sqlite3_stmt *statement = database_prepare(reading->database, "SELECT key, value FROM meta", NULL);
     int outcome = 0;
     while (!reading->stopped && database_next(reading->database, statement, &outcome)) {
         struct event_row row = {.kind = EVENT_ROW_META};
@@ -55,20 +60,29 @@ static int load_meta(struct reading *reading)
     return outcome;
 }
 
+// A claim is unsettled without a result: its own, or a range of them that says its due time went well. A
+// block of claims is unsettled until results cover as many due times as it counts.
+#define RESULT_OF_CLAIM SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
+static const char RECENT_OR_UNSETTLED[] =
+    "SELECT ledger, position FROM item i WHERE at >= ?1 OR last >= ?1 OR kind = 64 AND ("
+    "count = 1 AND NOT EXISTS (SELECT 1 FROM item r WHERE r.run = i.run AND r.kind = 66) AND NOT EXISTS "
+    "(SELECT 1 FROM item r WHERE r.kind = 66 AND r.count > 1 AND " RESULT_OF_CLAIM
+    ") OR count > 1 AND count > ("
+    "SELECT COALESCE(SUM((MIN(d.last, i.last) - MAX(d.first, i.first)) / i.step + 1), 0) FROM ("
+    "SELECT DISTINCT r.first, r.last FROM item r WHERE r.kind = 66 AND " RESULT_OF_CLAIM ") d))";
+
 // Recent is counted back from the last due time known where that lies before the clock's time: a node
 // that was off for a week, or whose clock fell back, still learns what it did last. Where that clock and the
 // last due time are both wrong, the few newest items reach back to when it was right.
 static int load_items(struct reading *reading, int64_t wall_ms)
 {
+    static const char few[] = "SELECT MIN(last) FROM (SELECT last FROM item ORDER BY last DESC LIMIT 512)";
     int64_t newest_ms = 0, few_ms = 0;
-    int outcome = database_number(reading->database, SQL_LOAD_NEWEST, &newest_ms);
+    int outcome = database_number(reading->database, "SELECT MAX(last) FROM item", NULL, &newest_ms);
     if (!outcome)
-        outcome = database_number(reading->database, SQL_LOAD_FEW, &few_ms);
-    if (outcome)
-        return outcome;
-    sqlite3_stmt *statement = database_prepare(reading->database, SQL_LOAD_ITEMS);
-    database_bind_number(statement, 1, MIN_OF(MIN_OF(newest_ms, wall_ms) - LOOKUP_RECENT_MS, few_ms));
-    return reading_gather(reading, statement);
+        outcome = database_number(reading->database, few, NULL, &few_ms);
+    int64_t from_ms = MIN_OF(MIN_OF(newest_ms, wall_ms) - LOOKUP_RECENT_MS, few_ms);
+    return outcome ? outcome : gather(reading, RECENT_OR_UNSETTLED, SQL_VALUES(SQL_NUMBER(from_ms)));
 }
 
 int lookup_load(struct database *database, int64_t wall_ms, const struct reading_sink *sink)
@@ -78,7 +92,7 @@ int lookup_load(struct database *database, int64_t wall_ms, const struct reading
     if (!outcome)
         outcome = load_meta(&reading);
     if (!outcome)
-        outcome = reading_gather(&reading, database_prepare(database, SQL_LOAD_CURSORS));
+        outcome = gather(&reading, "SELECT ledger, position FROM cursor", NULL);
     if (!outcome)
         outcome = load_items(&reading, wall_ms);
     if (!outcome)
@@ -98,10 +112,9 @@ static int count_work(struct reading *reading, sqlite3_stmt *statement, int outc
                : 0;
 }
 
-static sqlite3_stmt *prepare_series(struct reading *reading, enum sql sql, const struct series *series)
+static sqlite3_stmt *prepare_series(struct reading *reading, const char *sql, const struct series *series)
 {
-    sqlite3_stmt *statement = database_prepare(reading->database, sql);
-    series_bind(series, statement);
+    sqlite3_stmt *statement = database_prepare(reading->database, sql, SQL_VALUES(SERIES_VALUES(series)));
     if (statement)
         (void)sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, true); // of others who used it
     return statement;
@@ -109,13 +122,17 @@ static sqlite3_stmt *prepare_series(struct reading *reading, enum sql sql, const
 
 static int gather_series(struct reading *reading, const struct series *series)
 {
-    sqlite3_stmt *statement = prepare_series(reading, SQL_SERIES_ITEMS, series);
+    sqlite3_stmt *statement = prepare_series(reading, SERIES_ITEMS, series);
     return count_work(reading, statement, reading_gather(reading, statement));
 }
 
 static int is_ok(struct reading *reading, const struct series *series, bool *ret_ok)
 {
-    sqlite3_stmt *statement = prepare_series(reading, SQL_SERIES_IS_OK, series);
+    static const char sql[] =
+        "SELECT 1 FROM item WHERE" SERIES_IS "AND" SERIES_NEAR
+        "AND status = 9 UNION ALL SELECT 1 FROM item INDEXED BY item_long WHERE" SERIES_IS "AND" SERIES_FAR
+        "AND status = 9 LIMIT 1";
+    sqlite3_stmt *statement = prepare_series(reading, sql, series);
     int outcome;
     *ret_ok = database_next(reading->database, statement, &outcome);
     sqlite3_reset(statement);
@@ -187,19 +204,26 @@ static int walk_items(struct reading *reading, struct walk *walk, sqlite3_stmt *
     return outcome;
 }
 
-static enum sql newest_statement(const struct effect_query *query)
+#define OVERLAPPING  "last >= ?2 AND first <= ?3"
+#define NEWEST_FIRST " ORDER BY last DESC, first"
+
+static const char *newest_statement(const struct effect_query *query)
 {
-    if (query->failed)
-        return SQL_DUE_FAILED;
-    return query->job[0] ? SQL_DUE_NEWEST_JOB : SQL_DUE_NEWEST;
+    static const char failed[] =
+        "SELECT" SERIES_COLUMNS
+        "FROM item WHERE status BETWEEN 1 AND 8 AND (?1 = '' OR job = ?1) AND " OVERLAPPING NEWEST_FIRST;
+    static const char of_job[] =
+        "SELECT" SERIES_COLUMNS ", ledger, position FROM item WHERE job = ?1 AND " OVERLAPPING NEWEST_FIRST;
+    static const char of_all[] =
+        "SELECT" SERIES_COLUMNS ", ledger, position FROM item WHERE " OVERLAPPING NEWEST_FIRST;
+    return query->failed ? failed : query->job[0] ? of_job : of_all;
 }
 
 static int answer_runs(struct reading *reading, const struct effect_query *query, bool *ret_more)
 {
-    sqlite3_stmt *statement = database_prepare(reading->database, newest_statement(query));
-    database_bind_text(statement, 1, query->job);
-    database_bind_number(statement, 2, since_of(query));
-    database_bind_number(statement, 3, until_of(query));
+    sqlite3_stmt *statement = database_prepare(
+        reading->database, newest_statement(query),
+        SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query))));
     return walk_items(reading, &(struct walk){.query = query, .sees_all = !query->failed}, statement,
                       ret_more);
 }
@@ -221,13 +245,12 @@ static bool prefix_bounds(const char *prefix, struct run_id *ret_low, struct run
 
 static int answer_run(struct reading *reading, const struct effect_query *query, bool *ret_more)
 {
+    static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item WHERE run >= ?1 AND run <= ?2" NEWEST_FIRST;
     struct run_id low, high;
     if (!prefix_bounds(query->run_prefix, &low, &high))
         return 0;
-    sqlite3_stmt *statement = database_prepare(reading->database, SQL_RUN_ITEMS);
+    sqlite3_stmt *statement = database_prepare(reading->database, sql, SQL_VALUES(SQL_ID(low), SQL_ID(high)));
     struct walk walk = {.query = &(struct effect_query){.limit = query->limit}};
-    database_bind_bytes(statement, 1, bytes_of(low.b, sizeof low.b));
-    database_bind_bytes(statement, 2, bytes_of(high.b, sizeof high.b));
     int outcome = walk_items(reading, &walk, statement, ret_more);
     if (outcome || walk.listed_count)
         return outcome;
@@ -244,28 +267,17 @@ static int answer_run(struct reading *reading, const struct effect_query *query,
 
 static int answer_due(struct reading *reading, const struct effect_query *query)
 {
-    sqlite3_stmt *statement = database_prepare(reading->database, SQL_DUE_ITEMS);
-    database_bind_text(statement, 1, query->job);
-    database_bind_number(statement, 2, since_of(query));
-    database_bind_number(statement, 3, until_of(query));
-    return reading_gather(reading, statement);
-}
-
-static int answer_cause(struct reading *reading, const struct effect_query *query)
-{
-    sqlite3_stmt *statement = database_prepare(reading->database, SQL_CAUSE_ITEMS);
-    database_bind_hash(statement, 1, &query->cause);
-    return reading_gather(reading, statement);
+    return gather(reading, "SELECT ledger, position FROM item WHERE job = ?1 AND " OVERLAPPING,
+                  SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query))));
 }
 
 static int answer_segments(struct reading *reading, const struct effect_query *query, bool *ret_more)
 {
-    sqlite3_stmt *statement = database_prepare(reading->database, SQL_SEGMENTS);
-    database_bind_bytes(statement, 1, bytes_of(query->run.b, sizeof query->run.b));
-    database_bind_number(statement, 2, query->from);
-    database_bind_number(statement, 3, (int64_t)query->limit + 1);
+    static const char sql[] = "SELECT ledger, position FROM segment WHERE run = ?1 AND number >= ?2 ORDER BY "
+                              "number, ledger LIMIT ?3";
     reading->is_ordered = true;
-    int outcome = reading_gather(reading, statement);
+    int outcome = gather(
+        reading, sql, SQL_VALUES(SQL_ID(query->run), SQL_NUMBER(query->from), SQL_NUMBER(query->limit + 1)));
     *ret_more = reading->count > query->limit;
     reading->count = MIN_OF(reading->count, query->limit);
     return outcome;
@@ -275,15 +287,11 @@ static void read_story(sqlite3_stmt *statement, struct event_row *ret_row)
 {
     *ret_row = (struct event_row){.kind = EVENT_ROW_STORY};
     struct event_story *story = &ret_row->is.story;
-    struct bytes occurrence = database_column_bytes(statement, 2);
-    struct bytes node = database_column_bytes(statement, 3);
     const char *job = (const char *)sqlite3_column_text(statement, 1);
     story->stamp = (uint64_t)sqlite3_column_int64(statement, 0);
     memcpy(story->job, job, MIN_OF(strlen(job), sizeof story->job - 1));
-    if (occurrence.size == sizeof story->occurrence.b)
-        memcpy(story->occurrence.b, occurrence.data, occurrence.size);
-    if (node.size == sizeof story->node.b)
-        memcpy(story->node.b, node.data, node.size);
+    database_column_id(statement, 2, story->occurrence.b, sizeof story->occurrence.b);
+    database_column_id(statement, 3, story->node.b, sizeof story->node.b);
     story->what = (const char *)sqlite3_column_text(statement, 4);
 }
 
@@ -295,14 +303,17 @@ static int64_t stamp_bound(int64_t wall_ms, int64_t none, int64_t counter)
 
 static int answer_story(struct reading *reading, const struct effect_query *query, bool *ret_more)
 {
+    static const char of_all[] = "SELECT stamp, job, occurrence, node, what FROM story WHERE stamp >= ?2 AND "
+                                 "stamp <= ?3 ORDER BY stamp, row LIMIT ?4";
+    static const char of_job[] = "SELECT stamp, job, occurrence, node, what FROM story WHERE job IN ('', ?1) "
+                                 "AND stamp >= ?2 AND stamp <= ?3 ORDER BY stamp, row LIMIT ?4";
     uint32_t count = 0;
     int outcome = 0;
-    sqlite3_stmt *statement = database_prepare(reading->database, query->job[0] ? SQL_STORY_JOB : SQL_STORY);
-    if (query->job[0])
-        database_bind_text(statement, 1, query->job);
-    database_bind_number(statement, 2, stamp_bound(query->since_ms, 0, 0));
-    database_bind_number(statement, 3, stamp_bound(query->until_ms, INT64_MAX, 0xffff));
-    database_bind_number(statement, 4, (int64_t)query->limit + 1);
+    int64_t since = stamp_bound(query->since_ms, 0, 0);
+    int64_t until = stamp_bound(query->until_ms, INT64_MAX, 0xffff);
+    sqlite3_stmt *statement = database_prepare(
+        reading->database, query->job[0] ? of_job : of_all,
+        SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since), SQL_NUMBER(until), SQL_NUMBER(query->limit + 1)));
     while (!reading->stopped && !*ret_more && database_next(reading->database, statement, &outcome)) {
         struct event_row row;
         *ret_more = count++ == query->limit;
@@ -328,7 +339,8 @@ static int answer_by_kind(struct reading *reading, const struct effect_query *qu
     case EFFECT_QUERY_STORY:
         return answer_story(reading, query, ret_more);
     case EFFECT_QUERY_CAUSE:
-        return answer_cause(reading, query);
+        return gather(reading, "SELECT ledger, position FROM item WHERE cause = ?1",
+                      SQL_VALUES(SQL_HASH(query->cause)));
     case EFFECT_QUERY_JOBS:
         return job_records_names(reading, query, ret_more);
     case EFFECT_QUERY_IDS:

@@ -41,8 +41,11 @@ int ranges_find_run(struct database *database, const struct ranges_wanted *wante
     struct search search = {.wanted = wanted, .series = ret_series};
     const struct reading_sink sink = {take, &search};
     struct reading reading = {.database = database, .sink = &sink};
-    sqlite3_stmt *statement = database_prepare(database, SQL_RANGE_ITEMS);
-    database_bind_number(statement, 1, RANGES_COUNT_MAX);
+    sqlite3_stmt *statement =
+        database_prepare(database,
+                         "SELECT ledger, position FROM item INDEXED BY item_range WHERE count > 1 AND kind "
+                         "IN (64, 66) ORDER BY last DESC LIMIT ?1",
+                         SQL_VALUES(SQL_NUMBER(RANGES_COUNT_MAX)));
     int outcome = reading_gather(&reading, statement);
     if (!outcome)
         outcome = reading_finish(&reading);

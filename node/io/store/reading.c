@@ -1,7 +1,6 @@
 #include "node/io/store/reading.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <zstd.h>
 
 void reading_deinit(struct reading *reading)
@@ -47,18 +46,16 @@ bool reading_unpack(struct bytes packed, size_t size, struct buffer *out)
 static int fetch(struct reading *reading, int64_t ledger, struct packet **ret_packet)
 {
     int outcome;
-    sqlite3_stmt *statement = database_prepare(reading->database, SQL_LEDGER_GET);
-    database_bind_number(statement, 1, ledger);
+    sqlite3_stmt *statement =
+        database_prepare(reading->database, "SELECT id, size, envelope FROM ledger WHERE row = ?1",
+                         SQL_VALUES(SQL_NUMBER(ledger)));
     if (!database_next(reading->database, statement, &outcome))
         return outcome;
     struct hash record = {0};
     struct buffer envelope = {0};
-    struct bytes id = database_column_bytes(statement, 0);
     size_t size = (size_t)sqlite3_column_int64(statement, 1);
     struct bytes stored = database_column_bytes(statement, 2);
-    bool ok = id.size == sizeof record.b;
-    if (ok)
-        memcpy(record.b, id.data, id.size);
+    bool ok = database_column_id(statement, 0, record.b, sizeof record.b);
     if (ok && size)
         ok = reading_unpack(stored, size, &envelope);
     else if (ok)

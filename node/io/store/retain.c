@@ -2,16 +2,28 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/statvfs.h>
 
 #include "node/io/store/series.h"
+#include "node/io/store/writer.h"
 
 enum {
     BATCH_COUNT = 128, // due times
     BATCH_ITEM_COUNT = 500,
     BATCH_SEGMENT_COUNT = 16, // a quarter of a mebibyte
 };
+
+// Of an item `i`: it is no claim, or something that is none covers it.
+#define NEAR_END SERIES_SAME(e, i) " AND " SERIES_MEETS(e, i)
+#define FAR_END                                                                                              \
+    "e.first <= i.last AND e.last > i.last + " SERIES_LONG_MS " AND e.last - e.first > " SERIES_LONG_MS      \
+    " AND " SERIES_SAME(e, i)
+#define ENDED                                                                                                \
+    "(kind <> 64 OR EXISTS (SELECT 1 FROM item e WHERE e.kind <> 64 AND " NEAR_END                           \
+    ") OR EXISTS (SELECT 1 FROM item e INDEXED BY item_long WHERE e.kind <> 64 AND " FAR_END "))"
+
+// Output whose run is forgotten belongs to the job NULL.
+#define JOB_OF_SEGMENT "(SELECT job FROM item WHERE run = s.run LIMIT 1)"
 
 struct reference { // of an item or segment
     int64_t ledger;
@@ -27,121 +39,78 @@ struct references {
 };
 
 // Rows of (ledger, position[, run]); gathered before anything is deleted under the statement's feet.
-static int gather(struct database *database, sqlite3_stmt *statement, bool has_run, struct references *out)
+static int gather(struct database *database, sqlite3_stmt *statement, struct references *out)
 {
     int outcome;
     while (database_next(database, statement, &outcome)) {
         struct reference *reference = APPEND(out->items, out->count, out->capacity);
-        *reference = (struct reference){
-            .ledger = sqlite3_column_int64(statement, 0),
-            .position = sqlite3_column_int64(statement, 1),
-        };
-        struct bytes run = has_run ? database_column_bytes(statement, 2) : bytes_of(NULL, 0);
-        reference->has_run = run.size == sizeof reference->run.b;
-        if (reference->has_run)
-            memcpy(reference->run.b, run.data, run.size);
+        reference->ledger = sqlite3_column_int64(statement, 0);
+        reference->position = sqlite3_column_int64(statement, 1);
+        reference->has_run = sqlite3_column_count(statement) > 2 &&
+                             database_column_id(statement, 2, reference->run.b, sizeof reference->run.b);
     }
     return outcome;
 }
 
-// Deletes one row of `table_drop`, and its record when that was the last.
-static int drop(struct database *database, enum sql table_drop, const struct reference *reference)
+// Deletes by `sql` each row that the statement names, and its record when that was the last.
+static int drop_rows(struct database *database, sqlite3_stmt *statement, const char *sql,
+                     struct references *out)
 {
-    sqlite3_stmt *statement = database_prepare(database, table_drop);
-    digests_forget_all(&database->digests);
-    database_bind_number(statement, 1, reference->ledger);
-    database_bind_number(statement, 2, reference->position);
-    int outcome = database_run(database, statement);
-    if (outcome)
-        return outcome;
-    statement = database_prepare(database, SQL_LEDGER_DROP_EMPTY);
-    database_bind_number(statement, 1, reference->ledger);
-    return database_run(database, statement);
-}
-
-static int drop_all(struct database *database, enum sql table_drop, const struct references *references)
-{
-    int outcome = 0;
-    for (size_t i = 0; i < references->count && !outcome; i++)
-        outcome = drop(database, table_drop, &references->items[i]);
+    int outcome = gather(database, statement, out);
+    for (size_t i = 0; i < out->count && !outcome; i++) {
+        const struct reference *row = &out->items[i];
+        digests_forget_all(&database->digests);
+        outcome = database_run(database, sql, SQL_VALUES(SQL_NUMBER(row->ledger), SQL_NUMBER(row->position)));
+        if (!outcome)
+            outcome = writer_drop_empty(database, row->ledger);
+    }
     return outcome;
 }
 
-static int drop_output(struct database *database, const struct run_id *run)
+static int drop_segments(struct database *database, const char *sql, const struct sql_value *values,
+                         size_t *ret_count)
 {
     struct references segments = {0};
-    sqlite3_stmt *statement = database_prepare(database, SQL_RETAIN_RUN_SEGMENTS);
-    database_bind_bytes(statement, 1, bytes_of(run->b, sizeof run->b));
-    int outcome = gather(database, statement, false, &segments);
+    int outcome = drop_rows(database, database_prepare(database, sql, values),
+                            "DELETE FROM segment WHERE ledger = ?1 AND position = ?2", &segments);
     if (!outcome)
-        outcome = drop_all(database, SQL_SEGMENT_DROP, &segments);
+        *ret_count = segments.count;
     free(segments.items);
     return outcome;
 }
 
-// Runs the statement and drops the items its rows name, and the output of runs that have no item left.
-static int drop_items(struct database *database, sqlite3_stmt *statement)
+// Drops the items that the rows of `sql` name, and the output of runs that have no item left.
+static int drop_items(struct database *database, const char *sql, const struct sql_value *values)
 {
+    static const char output[] = "SELECT ledger, position FROM segment WHERE run = ?1 AND NOT EXISTS (SELECT "
+                                 "1 FROM item WHERE run = ?1)";
     struct references items = {0};
-    int outcome = gather(database, statement, true, &items);
-    if (!outcome)
-        outcome = drop_all(database, SQL_ITEM_DROP, &items);
+    size_t count;
+    int outcome = drop_rows(database, database_prepare(database, sql, values),
+                            "DELETE FROM item WHERE ledger = ?1 AND position = ?2", &items);
     for (size_t i = 0; i < items.count && !outcome; i++)
         if (items.items[i].has_run)
-            outcome = drop_output(database, &items.items[i].run);
+            outcome = drop_segments(database, output, SQL_VALUES(SQL_ID(items.items[i].run)), &count);
     free(items.items);
-    return outcome;
-}
-
-static int drop_series(struct database *database, const struct series *series)
-{
-    sqlite3_stmt *statement = database_prepare(database, SQL_SERIES_ITEMS);
-    series_bind(series, statement);
-    return drop_items(database, statement);
-}
-
-// Drops the due times the statement's rows name, at most BATCH_COUNT of them.
-static int drop_listed(struct database *database, sqlite3_stmt *statement, size_t *ret_count)
-{
-    struct series *listed = base_alloc(BATCH_COUNT, sizeof *listed);
-    size_t count = 0;
-    int outcome = 0;
-    while (count < BATCH_COUNT && database_next(database, statement, &outcome))
-        series_read(statement, &listed[count++]);
-    sqlite3_reset(statement);
-    for (size_t i = 0; i < count && !outcome; i++)
-        outcome = drop_series(database, &listed[i]);
-    free(listed);
-    if (!outcome)
-        *ret_count = count;
-    return outcome;
-}
-
-// One number of `job`; *ret_number stays when there is none.
-static int ask(struct database *database, enum sql sql, const char *job, int64_t second, int64_t *ret_number)
-{
-    int outcome;
-    sqlite3_stmt *statement = database_prepare(database, sql);
-    database_bind_text(statement, 1, job);
-    database_bind_number(statement, 2, second);
-    if (database_next(database, statement, &outcome) && sqlite3_column_type(statement, 0) != SQLITE_NULL)
-        *ret_number = sqlite3_column_int64(statement, 0);
-    sqlite3_reset(statement);
     return outcome;
 }
 
 int retain_plan(struct database *database, const char *job, int64_t before_ms, uint32_t keep_runs,
                 struct retain_task *ret_task)
 {
+    static const char nth[] =
+        "SELECT DISTINCT last FROM item WHERE job = ?1 ORDER BY last DESC LIMIT 1 OFFSET ?2";
     struct retain_task task = {.cut_ms = before_ms};
     int64_t oldest_kept_ms = INT64_MIN;
     snprintf(task.job, sizeof task.job, "%s", job);
     int outcome = 0;
     if (keep_runs)
-        outcome = ask(database, SQL_RETAIN_COUNT, job, (int64_t)keep_runs - 1, &oldest_kept_ms);
+        outcome = database_number(database, nth, SQL_VALUES(SQL_TEXT(job), SQL_NUMBER(keep_runs - 1)),
+                                  &oldest_kept_ms);
     task.cut_ms = task.from_ms = MAX_OF(before_ms, oldest_kept_ms);
     if (!outcome)
-        outcome = ask(database, SQL_RETAIN_OLDEST, job, INT64_MIN, &task.from_ms);
+        outcome = database_number(database, "SELECT MIN(last) FROM item WHERE job = ?1",
+                                  SQL_VALUES(SQL_TEXT(job)), &task.from_ms);
     if (!outcome)
         *ret_task = task;
     return outcome;
@@ -156,36 +125,31 @@ bool retain_is_done(const struct retain_task *task)
 static int find_part(struct database *database, const struct retain_task *task, int64_t count,
                      int64_t *ret_end_ms)
 {
-    int outcome;
-    int64_t end_ms = task->cut_ms;
-    sqlite3_stmt *statement = database_prepare(database, SQL_RETAIN_PART);
-    database_bind_text(statement, 1, task->job);
-    database_bind_number(statement, 2, task->from_ms);
-    database_bind_number(statement, 3, count);
-    if (database_next(database, statement, &outcome))
-        end_ms = MIN_OF(end_ms, sqlite3_column_int64(statement, 0));
-    sqlite3_reset(statement);
-    if (outcome)
-        return outcome;
-    int64_t floor_ms = end_ms;
-    outcome = ask(database, SQL_RETAIN_FLOOR, task->job, end_ms, &floor_ms);
+    static const char nth[] =
+        "SELECT last FROM item WHERE job = ?1 AND last >= ?2 ORDER BY last LIMIT 1 OFFSET ?3";
+    static const char straddling[] =
+        "SELECT MIN(first) FROM ("
+        "SELECT first FROM item WHERE job = ?1 AND last >= ?2 AND last <= ?2 + " SERIES_LONG_MS " UNION ALL "
+        "SELECT first FROM item INDEXED BY item_long WHERE job = ?1 AND last - first > " SERIES_LONG_MS
+        " AND last > ?2 + " SERIES_LONG_MS ")";
+    int64_t end_ms = task->cut_ms, floor_ms = task->cut_ms;
+    int outcome = database_number(
+        database, nth, SQL_VALUES(SQL_TEXT(task->job), SQL_NUMBER(task->from_ms), SQL_NUMBER(count)),
+        &end_ms);
+    end_ms = MIN_OF(end_ms, task->cut_ms);
+    if (!outcome)
+        outcome = database_number(database, straddling, SQL_VALUES(SQL_TEXT(task->job), SQL_NUMBER(end_ms)),
+                                  &floor_ms);
     if (!outcome)
         *ret_end_ms = MIN_OF(end_ms, floor_ms);
     return outcome;
 }
 
-static int drop_part(struct database *database, const struct retain_task *task, int64_t end_ms)
-{
-    sqlite3_stmt *statement = database_prepare(database, SQL_RETAIN_ITEMS);
-    database_bind_text(statement, 1, task->job);
-    database_bind_number(statement, 2, task->from_ms);
-    database_bind_number(statement, 3, end_ms);
-    return drop_items(database, statement);
-}
-
 // A part that a long stretch straddles from its very start is made larger, up to the whole.
 static int step(struct database *database, struct retain_task *task)
 {
+    static const char part[] =
+        "SELECT ledger, position, run FROM item i WHERE job = ?1 AND last >= ?2 AND last < ?3 AND " ENDED;
     int64_t end_ms = task->from_ms;
     int outcome = 0;
     for (int64_t count = BATCH_ITEM_COUNT; !outcome && end_ms <= task->from_ms; count *= 4) {
@@ -199,7 +163,8 @@ static int step(struct database *database, struct retain_task *task)
         task->from_ms = task->cut_ms;
         return 0;
     }
-    outcome = drop_part(database, task, end_ms);
+    outcome = drop_items(database, part,
+                         SQL_VALUES(SQL_TEXT(task->job), SQL_NUMBER(task->from_ms), SQL_NUMBER(end_ms)));
     if (!outcome)
         task->from_ms = end_ms;
     return outcome;
@@ -217,63 +182,53 @@ int retain_step(struct database *database, struct retain_task *task)
     return outcome;
 }
 
-struct speaker { // a job, by how much of its output is kept
-    char job[NAME_JOB_ROOM];
-    bool is_known;
-    int64_t count; // of segments; 0: there are none
-};
-
-static int find_loudest(struct database *database, struct speaker *ret_speaker)
-{
-    sqlite3_stmt *statement = database_prepare(database, SQL_LOUDEST_JOB);
-    int outcome;
-    *ret_speaker = (struct speaker){0};
-    if (!database_next(database, statement, &outcome))
-        return outcome;
-    ret_speaker->is_known = sqlite3_column_type(statement, 0) != SQLITE_NULL;
-    if (ret_speaker->is_known)
-        snprintf(ret_speaker->job, sizeof ret_speaker->job, "%s",
-                 (const char *)sqlite3_column_text(statement, 0));
-    ret_speaker->count = sqlite3_column_int64(statement, 1);
-    sqlite3_reset(statement);
-    return 0;
-}
-
 // Of the job that has most: one that talks all day does not push out what a rare one said. An eighth of it at
 // once, because finding out who that is reads all of them.
 static int drop_oldest_output(struct database *database, size_t *ret_count)
 {
-    struct references segments = {0};
-    struct speaker loudest;
-    int outcome = find_loudest(database, &loudest);
-    if (outcome || !loudest.count)
+    static const char loudest[] =
+        "SELECT " JOB_OF_SEGMENT " AS speaker, COUNT(*) FROM segment s JOIN ledger l ON l.row = s.ledger "
+        "GROUP BY speaker ORDER BY SUM(l.size) DESC LIMIT 1";
+    static const char oldest[] = "SELECT ledger, position FROM segment s WHERE " JOB_OF_SEGMENT
+                                 " IS ?1 ORDER BY ledger, position LIMIT ?2";
+    char job[NAME_JOB_ROOM];
+    int outcome;
+    sqlite3_stmt *statement = database_prepare(database, loudest, NULL);
+    if (!database_next(database, statement, &outcome))
         return outcome;
-    sqlite3_stmt *statement = database_prepare(database, SQL_OLDEST_SEGMENTS);
-    if (loudest.is_known)
-        database_bind_text(statement, 1, loudest.job);
-    database_bind_number(statement, 2, MAX_OF(loudest.count / 8, (int64_t)BATCH_SEGMENT_COUNT));
-    outcome = gather(database, statement, false, &segments);
-    if (!outcome)
-        outcome = drop_all(database, SQL_SEGMENT_DROP, &segments);
-    if (!outcome)
-        *ret_count = segments.count;
-    free(segments.items);
-    return outcome;
+    bool is_known = sqlite3_column_type(statement, 0) != SQLITE_NULL;
+    snprintf(job, sizeof job, "%s", is_known ? (const char *)sqlite3_column_text(statement, 0) : "");
+    int64_t count = MAX_OF(sqlite3_column_int64(statement, 1) / 8, BATCH_SEGMENT_COUNT);
+    sqlite3_reset(statement);
+    return drop_segments(database, oldest, SQL_VALUES(is_known ? SQL_TEXT(job) : SQL_NULL, SQL_NUMBER(count)),
+                         ret_count);
 }
 
 static int drop_oldest_items(struct database *database, size_t *ret_count)
 {
-    sqlite3_stmt *statement = database_prepare(database, SQL_OLDEST_ITEMS);
-    database_bind_number(statement, 1, BATCH_COUNT);
-    return drop_listed(database, statement, ret_count);
+    static const char sql[] =
+        "SELECT" SERIES_COLUMNS "FROM item i WHERE " ENDED " ORDER BY ledger, position LIMIT ?1";
+    struct series *listed = base_alloc(BATCH_COUNT, sizeof *listed);
+    size_t count = 0;
+    int outcome = 0;
+    sqlite3_stmt *statement = database_prepare(database, sql, SQL_VALUES(SQL_NUMBER(BATCH_COUNT)));
+    while (count < BATCH_COUNT && database_next(database, statement, &outcome))
+        series_read(statement, &listed[count++]);
+    sqlite3_reset(statement);
+    for (size_t i = 0; i < count && !outcome; i++)
+        outcome = drop_items(database, SERIES_ITEMS, SQL_VALUES(SERIES_VALUES(&listed[i])));
+    free(listed);
+    if (!outcome)
+        *ret_count = count;
+    return outcome;
 }
 
 static int used_bytes(struct database *database, uint64_t *ret_used, uint64_t *ret_free)
 {
     int64_t pages = 0, free_pages = 0;
-    int outcome = database_number(database, SQL_PAGE_COUNT, &pages);
+    int outcome = database_number(database, "PRAGMA page_count", NULL, &pages);
     if (!outcome)
-        outcome = database_number(database, SQL_FREE_COUNT, &free_pages);
+        outcome = database_number(database, "PRAGMA freelist_count", NULL, &free_pages);
     if (!outcome) {
         *ret_used = (uint64_t)(pages - free_pages) * DATABASE_PAGE_SIZE;
         *ret_free = (uint64_t)free_pages * DATABASE_PAGE_SIZE;
@@ -310,7 +265,7 @@ static int shrink(struct database *database)
     uint64_t used = 0, unused = 0;
     int outcome = used_bytes(database, &used, &unused);
     while (!outcome && unused >= used / 2 && unused >= worth_it) {
-        outcome = database_run(database, database_prepare(database, SQL_VACUUM));
+        outcome = database_run(database, "PRAGMA incremental_vacuum(256)", NULL);
         if (!outcome)
             outcome = used_bytes(database, &used, &unused);
     }
@@ -319,13 +274,16 @@ static int shrink(struct database *database)
 
 static int drop_overtaken(struct database *database)
 {
-    int outcome = database_run(database, database_prepare(database, SQL_LEDGER_DROP_CURSORS));
+    static const char cursors[] =
+        "DELETE FROM ledger WHERE kind = 68 AND row NOT IN (SELECT ledger FROM cursor)";
+    static const char stories[] =
+        "DELETE FROM story WHERE row <= (SELECT MAX(row) FROM story) - ?1 OR stamp < (SELECT MIN(stamp) FROM "
+        "(SELECT stamp FROM story ORDER BY row DESC LIMIT 100)) - ?2";
+    const int64_t age = (int64_t)RETAIN_STORY_DAYS * 24 * 3600 * 1000 << 16; // between stamps
+    int outcome = database_run(database, cursors, NULL);
     if (outcome)
         return outcome;
-    sqlite3_stmt *statement = database_prepare(database, SQL_STORY_DROP_OLD);
-    database_bind_number(statement, 1, RETAIN_STORY_COUNT_MAX);
-    database_bind_number(statement, 2, (int64_t)RETAIN_STORY_DAYS * 24 * 3600 * 1000 << 16);
-    return database_run(database, statement);
+    return database_run(database, stories, SQL_VALUES(SQL_NUMBER(RETAIN_STORY_COUNT_MAX), SQL_NUMBER(age)));
 }
 
 int retain_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)

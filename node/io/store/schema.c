@@ -71,28 +71,15 @@ static int take_step(struct database *database, int version)
     return database_end(database, outcome);
 }
 
-static int read_version(struct database *database, int *ret_version)
-{
-    sqlite3_stmt *statement = NULL;
-    int result = sqlite3_prepare_v2(database->connection, "PRAGMA user_version", -1, &statement, NULL);
-    if (result == SQLITE_OK)
-        result = sqlite3_step(statement);
-    int outcome = database_outcome(database, result);
-    if (!outcome)
-        *ret_version = sqlite3_column_int(statement, 0);
-    sqlite3_finalize(statement);
-    return outcome;
-}
-
 int schema_migrate(struct database *database)
 {
-    int version = 0;
-    int outcome = read_version(database, &version);
+    int64_t version = 0;
+    int outcome = database_number(database, "PRAGMA user_version", NULL, &version);
     if (outcome)
         return outcome;
     if (version < 0 || version > (int)COUNT_OF(steps))
         return STORE_NEWER;
     for (; version < (int)COUNT_OF(steps) && !outcome; version++)
-        outcome = take_step(database, version);
+        outcome = take_step(database, (int)version);
     return outcome;
 }

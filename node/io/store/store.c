@@ -132,8 +132,8 @@ int store_find_meta(struct store *store, const char *key, struct buffer *out)
 {
     assert(!store->has_thread);
     int outcome;
-    sqlite3_stmt *statement = database_prepare(&store->database, SQL_META_FIND);
-    database_bind_text(statement, 1, key);
+    sqlite3_stmt *statement = database_prepare(&store->database, "SELECT value FROM meta WHERE key = ?1",
+                                               SQL_VALUES(SQL_TEXT(key)));
     if (!database_next(&store->database, statement, &outcome))
         return outcome ? outcome : STORE_NOT_FOUND;
     struct bytes value = database_column_bytes(statement, 0);

@@ -49,89 +49,69 @@ static int settle_moment(struct database *database, struct item *item)
 {
     if (hash_is_zero(&item->series.first.cause) || item->series.first.due_ms != 0)
         return 0;
-    int outcome;
-    sqlite3_stmt *statement = database_prepare(database, SQL_CAUSE_MOMENT);
-    series_bind(&item->series, statement);
-    bool has_moment = database_next(database, statement, &outcome);
-    item->series.first.due_ms = has_moment ? sqlite3_column_int64(statement, 0) : item->at_ms;
-    item->series.last_ms = item->series.first.due_ms;
-    sqlite3_reset(statement);
+    int64_t moment_ms = item->at_ms;
+    int outcome = database_number(database, "SELECT first FROM item WHERE cause = ?6 AND" SERIES_IS "LIMIT 1",
+                                  SQL_VALUES(SERIES_VALUES(&item->series)), &moment_ms);
+    item->series.first.due_ms = item->series.last_ms = moment_ms;
     return outcome;
 }
 
 static int add_item(struct database *database, const struct packet *packet, size_t index, int64_t ledger)
 {
+    static const char sql[] =
+        "INSERT OR IGNORE INTO item (ledger, position, kind, run, count, step, status, at," SERIES_COLUMNS
+        ") VALUES (?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
     struct item item;
     item_of(packet, index, &item);
     int outcome = settle_moment(database, &item);
     if (outcome)
         return outcome;
-    sqlite3_stmt *statement = database_prepare(database, SQL_ITEM_ADD);
-    series_bind(&item.series, statement);
-    database_bind_number(statement, 9, ledger);
-    database_bind_number(statement, 10, (int64_t)index);
-    database_bind_number(statement, 11, packet->envelope.kind);
-    if (item.has_run)
-        database_bind_bytes(statement, 12, bytes_of(item.run.b, sizeof item.run.b));
-    database_bind_number(statement, 13, item.count);
-    database_bind_number(statement, 14, (int64_t)MAX_OF(item.step_ms, 1));
-    database_bind_number(statement, 15, item.status);
-    database_bind_number(statement, 16, item.at_ms);
-    outcome = database_run(database, statement);
+    outcome =
+        database_run(database, sql,
+                     SQL_VALUES(SERIES_VALUES(&item.series), SQL_NUMBER(ledger), SQL_NUMBER(index),
+                                SQL_NUMBER(packet->envelope.kind), item.has_run ? SQL_ID(item.run) : SQL_NULL,
+                                SQL_NUMBER(item.count), SQL_NUMBER(MAX_OF(item.step_ms, 1)),
+                                SQL_NUMBER(item.status), SQL_NUMBER(item.at_ms)));
     if (sqlite3_changes(database->connection))
         digests_forget(&database->digests, item.series.first.job);
     return outcome;
 }
 
-static void bind_cursor(sqlite3_stmt *statement, const struct ledger_cursor *cursor,
-                        const struct node_id *signer)
-{
-    database_bind_text(statement, 1, cursor->job);
-    database_bind_number(statement, 2, (int64_t)cursor->life);
-    database_bind_number(statement, 3, (int64_t)cursor->schedule_version);
-    database_bind_number(statement, 4, cursor->trigger);
-    database_bind_id(statement, 5, &cursor->target);
-    database_bind_bytes(statement, 6, bytes_of(signer->b, sizeof signer->b));
-    database_bind_number(statement, 7, cursor->decided_ms);
-    database_bind_number(statement, 8, (int64_t)MIN_OF(cursor->epoch.number, (uint64_t)INT64_MAX));
-    database_bind_bytes(statement, 9, bytes_of(cursor->epoch.node.b, sizeof cursor->epoch.node.b));
-}
+#define SAME_CURSOR "job = ?1 AND life = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5 AND signer = ?6"
 
 // Decided time and epoch are each merged by their own maximum, so a cursor goes only when another of the
 // same signer is at least as high in both. The records of those that went are swept up later in one go.
 static int add_cursor(struct database *database, const struct packet *packet, size_t index, int64_t ledger)
 {
+    static const char covered[] = "SELECT 1 FROM cursor WHERE " SAME_CURSOR
+                                  " AND decided >= ?7 AND (epoch, epoch_node) >= (?8, ?9) LIMIT 1";
+    static const char drop[] =
+        "DELETE FROM cursor WHERE " SAME_CURSOR " AND decided <= ?7 AND (epoch, epoch_node) <= (?8, ?9)";
+    static const char add[] =
+        "INSERT OR IGNORE INTO cursor (job, life, version, trigger, target, signer, decided, epoch, "
+        "epoch_node, ledger, position) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)";
     const struct ledger_cursor *cursor = &packet->items.cursors[index];
-    int outcome;
-    sqlite3_stmt *statement = database_prepare(database, SQL_CURSOR_COVERED);
-    bind_cursor(statement, cursor, &packet->envelope.signer);
-    bool is_covered = database_next(database, statement, &outcome);
-    sqlite3_reset(statement);
+    const struct sql_value *values = SQL_VALUES(
+        SQL_TEXT(cursor->job), SQL_NUMBER(cursor->life), SQL_NUMBER(cursor->schedule_version),
+        SQL_NUMBER(cursor->trigger), SQL_NODE(cursor->target), SQL_ID(packet->envelope.signer),
+        SQL_NUMBER(cursor->decided_ms), SQL_NUMBER(MIN_OF(cursor->epoch.number, (uint64_t)INT64_MAX)),
+        SQL_ID(cursor->epoch.node), SQL_NUMBER(ledger), SQL_NUMBER(index));
+    int64_t is_covered = 0;
+    int outcome = database_number(database, covered, values, &is_covered);
     if (outcome || is_covered)
         return outcome;
-    statement = database_prepare(database, SQL_CURSOR_DROP_COVERED);
-    bind_cursor(statement, cursor, &packet->envelope.signer);
     digests_forget(&database->digests, cursor->job);
-    outcome = database_run(database, statement);
-    if (outcome)
-        return outcome;
-    statement = database_prepare(database, SQL_CURSOR_ADD);
-    bind_cursor(statement, cursor, &packet->envelope.signer);
-    database_bind_number(statement, 10, ledger);
-    database_bind_number(statement, 11, (int64_t)index);
-    return database_run(database, statement);
+    outcome = database_run(database, drop, values);
+    return outcome ? outcome : database_run(database, add, values);
 }
 
 static int add_segment(struct database *database, const struct packet *packet, size_t index, int64_t ledger)
 {
     const struct ledger_segment *segment = &packet->items.segments[index];
-    sqlite3_stmt *statement = database_prepare(database, SQL_SEGMENT_ADD);
-    database_bind_number(statement, 1, ledger);
-    database_bind_number(statement, 2, (int64_t)index);
-    database_bind_bytes(statement, 3, bytes_of(segment->run.b, sizeof segment->run.b));
-    database_bind_number(statement, 4, segment->index);
     digests_forget_all(&database->digests); // whose run it is only other records tell
-    return database_run(database, statement);
+    return database_run(
+        database, "INSERT INTO segment (ledger, position, run, number) VALUES (?1, ?2, ?3, ?4)",
+        SQL_VALUES(SQL_NUMBER(ledger), SQL_NUMBER(index), SQL_ID(segment->run), SQL_NUMBER(segment->index)));
 }
 
 static int add_part(struct database *database, const struct packet *packet, size_t index, int64_t ledger)
@@ -155,12 +135,11 @@ static int add_whole(struct database *database, const struct packet *packet, int
         packed_size = ZSTD_compress(packed, room, envelope.data, envelope.size, PACK_LEVEL);
     }
     bool is_packed = packed && !ZSTD_isError(packed_size) && packed_size < envelope.size;
-    sqlite3_stmt *statement = database_prepare(database, SQL_LEDGER_ADD);
-    database_bind_hash(statement, 1, &packet->record);
-    database_bind_number(statement, 2, packet->envelope.kind);
-    database_bind_number(statement, 3, is_packed ? (int64_t)envelope.size : 0);
-    database_bind_bytes(statement, 4, is_packed ? bytes_of(packed, packed_size) : envelope);
-    int outcome = database_run(database, statement);
+    int outcome = database_run(
+        database, "INSERT OR IGNORE INTO ledger (id, kind, size, envelope) VALUES (?1, ?2, ?3, ?4)",
+        SQL_VALUES(SQL_HASH(packet->record), SQL_NUMBER(packet->envelope.kind),
+                   SQL_NUMBER(is_packed ? envelope.size : 0),
+                   SQL_BYTES(is_packed ? bytes_of(packed, packed_size) : envelope)));
     free(packed);
     if (!outcome)
         *ret_ledger =
@@ -187,21 +166,19 @@ static bool is_welcome(struct database *database, const struct packet *packet)
     return is_welcome;
 }
 
-// It has no items yet.
-static int drop_whole(struct database *database, int64_t ledger)
+int writer_drop_empty(struct database *database, int64_t ledger)
 {
-    sqlite3_stmt *statement = database_prepare(database, SQL_LEDGER_DROP_EMPTY);
-    database_bind_number(statement, 1, ledger);
-    return database_run(database, statement);
+    static const char sql[] = "DELETE FROM ledger WHERE row = ?1 AND NOT EXISTS (SELECT 1 FROM item WHERE "
+                              "ledger = ?1) AND NOT EXISTS (SELECT 1 FROM segment WHERE ledger = ?1)";
+    return database_run(database, sql, SQL_VALUES(SQL_NUMBER(ledger)));
 }
 
 // Some of it may have been undone here, and the core has just learnt all of it again.
 static int find_to_mend(struct database *database, const struct packet *packet, int64_t *ret_ledger)
 {
-    sqlite3_stmt *statement = database_prepare(database, SQL_TORN_DROP);
-    database_bind_hash(statement, 1, &packet->record);
-    int outcome = database_run(database, statement);
-    return outcome ? outcome : job_records_row(database, SQL_LEDGER_FIND, packet->record.b, ret_ledger);
+    int outcome =
+        database_run(database, "DELETE FROM torn WHERE id = ?1", SQL_VALUES(SQL_HASH(packet->record)));
+    return outcome ? outcome : job_records_row(database, packet->record.b, ret_ledger);
 }
 
 // The core has read the record before it asked for this; one that cannot be read has no place to go.
@@ -215,7 +192,7 @@ static int add_ledger(struct database *database, const struct effect_write *writ
     int64_t ledger = 0;
     int outcome = add_whole(database, packet, &ledger);
     if (!outcome && ledger && write->is_foreign && !is_welcome(database, packet)) {
-        outcome = drop_whole(database, ledger);
+        outcome = writer_drop_empty(database, ledger); // it has no items yet
         ledger = 0;
     } else if (!outcome && !ledger && has_items(packet)) {
         outcome = find_to_mend(database, packet, &ledger);
@@ -241,59 +218,69 @@ static uint64_t authority_number_of(struct bytes whole)
 
 static int add_record(struct database *database, const struct effect_write *write)
 {
-    bool is_authority = write->record_kind == ENVELOPE_AUTHORITY;
-    sqlite3_stmt *statement = database_prepare(database, SQL_RECORD_ADD);
-    database_bind_hash(statement, 1, &write->record);
-    database_bind_number(statement, 2, (int64_t)write->stamp);
-    database_bind_number(statement, 3, write->record_kind);
-    database_bind_number(statement, 4, is_authority ? (int64_t)authority_number_of(write->envelope) : 0);
-    database_bind_bytes(statement, 5, write->envelope);
-    return database_run(database, statement);
-}
-
-static int drop_record(struct database *database, const struct effect_write *write)
-{
-    sqlite3_stmt *statement = database_prepare(database, SQL_RECORD_DROP);
-    database_bind_hash(statement, 1, &write->record);
-    database_bind_number(statement, 2, (int64_t)write->stamp);
-    return database_run(database, statement);
+    uint64_t number = write->record_kind == ENVELOPE_AUTHORITY ? authority_number_of(write->envelope) : 0;
+    return database_run(
+        database,
+        "INSERT OR IGNORE INTO record (id, stamp, kind, number, envelope) VALUES (?1, ?2, ?3, ?4, ?5)",
+        SQL_VALUES(SQL_HASH(write->record), SQL_NUMBER(write->stamp), SQL_NUMBER(write->record_kind),
+                   SQL_NUMBER(number), SQL_BYTES(write->envelope)));
 }
 
 static int add_story(struct database *database, const struct event_story *story)
 {
-    sqlite3_stmt *statement = database_prepare(database, SQL_STORY_ADD);
-    database_bind_number(statement, 1, (int64_t)story->stamp);
-    database_bind_text(statement, 2, story->job);
-    database_bind_hash(statement, 3, &story->occurrence);
-    database_bind_id(statement, 4, &story->node);
-    database_bind_text(statement, 5, story->what);
-    return database_run(database, statement);
+    return database_run(
+        database, "INSERT INTO story (stamp, job, occurrence, node, what) VALUES (?1, ?2, ?3, ?4, ?5)",
+        SQL_VALUES(SQL_NUMBER(story->stamp), SQL_TEXT(story->job), SQL_HASH(story->occurrence),
+                   SQL_NODE(story->node), SQL_TEXT(story->what)));
 }
 
 static int put_meta(struct database *database, const char *key, struct bytes value)
 {
-    sqlite3_stmt *statement = database_prepare(database, value.size ? SQL_META_PUT : SQL_META_DROP);
-    database_bind_text(statement, 1, key);
-    if (value.size)
-        database_bind_bytes(statement, 2, value);
-    return database_run(database, statement);
+    static const char put[] = "INSERT INTO meta (key, value) VALUES (?1, ?2) ON CONFLICT (key) DO UPDATE SET "
+                              "value = excluded.value";
+    return database_run(database, value.size ? put : "DELETE FROM meta WHERE key = ?1",
+                        SQL_VALUES(SQL_TEXT(key), SQL_BYTES(value)));
 }
+
+static int run_all(struct database *database, const char *const *statements, size_t count,
+                   const struct sql_value *values)
+{
+    int outcome = 0;
+    digests_forget_all(&database->digests);
+    for (size_t i = 0; i < count && !outcome; i++)
+        if (statements[i])
+            outcome = database_run(database, statements[i], values);
+    return outcome;
+}
+
+// An item of a time that has not come at ?2. Who owns a job claims a little ahead, by a clock that may be a
+// little ahead, and what ran does not run again. That nothing ran a false clock cannot know before it is due.
+// The first comparison is the one that an index can answer.
+#define UNBORN                                                                                               \
+    " i.last > ?2 AND i.last > ?2 + iif(i.kind = 67 AND i.at > ?2 + 120000, 0, 120000) AND i.cause IS NULL "
 
 static int undo(struct database *database, const struct effect_write *write)
 {
-    static const enum sql statements[] = {SQL_UNDO_CURSORS, SQL_UNDO_LEDGER, SQL_UNDO_TORN, SQL_UNDO_ITEMS,
-                                          SQL_UNDO_STORIES};
-    int outcome = 0;
-    digests_forget_all(&database->digests);
-    for (size_t i = 0; i < COUNT_OF(statements) && !outcome; i++) {
-        if (statements[i] == SQL_UNDO_TORN && !write->is_disputable)
-            continue;
-        sqlite3_stmt *statement = database_prepare(database, statements[i]);
-        database_bind_text(statement, 1, write->job);
-        database_bind_number(statement, 2, write->after_ms);
-        outcome = database_run(database, statement);
-    }
-    return outcome;
+    // A cursor that counts on what is undone goes as well, or nobody would look at those due times again.
+    static const char cursors[] =
+        "DELETE FROM cursor WHERE (?1 = '' OR job = ?1) AND (decided > ?2 OR EXISTS (SELECT 1 FROM item AS i "
+        "WHERE i.job = cursor.job AND i.life = cursor.life AND i.version = cursor.version AND i.trigger = "
+        "cursor.trigger AND i.target = cursor.target AND i.first <= cursor.decided AND " UNBORN "))";
+    // What has a cause is not told by its time. Its records go as well: nobody brings back what is to come,
+    // and if it was this judgement that was wrong, others have them.
+    static const char ledger[] =
+        "DELETE FROM ledger WHERE row IN (SELECT ledger FROM item AS i WHERE " UNBORN
+        " AND (?1 = '' OR job = ?1)) AND NOT EXISTS (SELECT 1 FROM item AS i WHERE i.ledger = ledger.row AND "
+        "(NOT (" UNBORN ") OR (?1 <> '' AND i.job <> ?1)))";
+    static const char torn[] = "INSERT OR IGNORE INTO torn SELECT id FROM ledger WHERE row IN (SELECT ledger "
+                               "FROM item AS i WHERE " UNBORN " AND (?1 = '' OR job = ?1))";
+    static const char items[] = "DELETE FROM item AS i WHERE " UNBORN " AND (?1 = '' OR job = ?1)";
+    // What was told stays told, as of now.
+    static const char stories[] =
+        "UPDATE story SET stamp = ?2 << 16 WHERE stamp > ?2 << 16 AND (?1 = '' OR job = ?1)";
+    const char *const statements[] = {cursors, ledger, write->is_disputable ? torn : NULL, items, stories};
+    return run_all(database, statements, COUNT_OF(statements),
+                   SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms)));
 }
 
 // For SQL, of the columns envelope and size; NULL where it cannot be read.
@@ -312,20 +299,18 @@ static void signer_of(sqlite3_context *context, int count, sqlite3_value **value
     buffer_deinit(&unpacked);
 }
 
+#define SIGNED_BY " (SELECT row FROM ledger WHERE signer_of(envelope, size) = ?1) "
+
 static int purge(struct database *database, const struct node_id *signer)
 {
-    static const enum sql statements[] = {SQL_PURGE_ITEMS, SQL_PURGE_CURSORS, SQL_PURGE_SEGMENTS,
-                                          SQL_PURGE_LEDGER};
+    static const char *const statements[] = {
+        "DELETE FROM item WHERE ledger IN" SIGNED_BY, "DELETE FROM cursor WHERE signer = ?1",
+        "DELETE FROM segment WHERE ledger IN" SIGNED_BY, "DELETE FROM ledger WHERE row IN" SIGNED_BY};
     int result = sqlite3_create_function(database->connection, "signer_of", 2, SQLITE_UTF8, NULL, signer_of,
                                          NULL, NULL);
     int outcome = result == SQLITE_BUSY ? 0 : database_outcome(database, result); // it is there from before
-    digests_forget_all(&database->digests);
-    for (size_t i = 0; i < COUNT_OF(statements) && !outcome; i++) {
-        sqlite3_stmt *statement = database_prepare(database, statements[i]);
-        database_bind_id(statement, 1, signer);
-        outcome = database_run(database, statement);
-    }
-    return outcome;
+    return outcome ? outcome
+                   : run_all(database, statements, COUNT_OF(statements), SQL_VALUES(SQL_NODE(*signer)));
 }
 
 int writer_perform(struct database *database, const struct effect_write *write)
@@ -334,7 +319,8 @@ int writer_perform(struct database *database, const struct effect_write *write)
     case EFFECT_WRITE_RECORD:
         return add_record(database, write);
     case EFFECT_WRITE_RECORD_DROP:
-        return drop_record(database, write);
+        return database_run(database, "DELETE FROM record WHERE id = ?1 AND stamp IN (0, ?2)",
+                            SQL_VALUES(SQL_HASH(write->record), SQL_NUMBER(write->stamp)));
     case EFFECT_WRITE_LEDGER:
     case EFFECT_WRITE_SEGMENT:
         return add_ledger(database, write);

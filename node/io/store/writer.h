@@ -8,5 +8,7 @@
 #include "node/io/store/database.h"
 
 int writer_perform(struct database *database, const struct effect_write *write) WARN_UNUSED;
+// Drops the record in this row of the ledger unless an item or segment of it is left.
+int writer_drop_empty(struct database *database, int64_t ledger) WARN_UNUSED;
 
 #endif
