@@ -263,7 +263,6 @@ static int fill_a_small_disk(struct world *world)
 {
     struct applog log;
     struct buffer seen = {0};
-    struct ballast ballast;
     const struct bytes entry = {(const uint8_t[60000]){1}, 60000};
     if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
         mount("tmpfs", world->path, "tmpfs", 0, "size=8m") != 0)
@@ -272,15 +271,12 @@ static int fill_a_small_disk(struct world *world)
     dup2(null, STDERR_FILENO);
     if (applog_open(&log, directory, "log", collect, &seen) != 0)
         return 1;
-    ballast_init(&ballast, directory);
-    if (!ballast_make(&ballast))
+    if (!ballast_make(directory))
         return 2;
     int r = 0;
-    while (r == 0 && ballast.is_there && log.size_bytes < 16u << 20) {
+    while (r == 0 && ballast_is_there(directory) && log.size_bytes < 16u << 20)
         r = applog_append(&log, entry);
-        ballast_init(&ballast, directory);
-    }
-    if (r != 0 || ballast.is_there)
+    if (r != 0 || ballast_is_there(directory))
         return 3; // the append that found the disk full succeeded all the same
     while (r == 0)
         r = applog_append(&log, entry);

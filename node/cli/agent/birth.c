@@ -94,12 +94,8 @@ static int hand_over(const struct agent_dir *dir, const char *name)
 // Where there is no room for them now, the agent tries again.
 static void make_ballasts(const struct agent_dir *dir)
 {
-    struct ballast ballast;
-    ballast_init(&ballast, dir->runner);
-    if (ballast_make(&ballast) && hand_over(dir, BALLAST_FILE) == 0) {
-        ballast_init(&ballast, dir->runner);
-        (void)!ballast_make(&ballast);
-    }
+    if (ballast_make(dir->runner) && hand_over(dir, BALLAST_FILE) == 0)
+        (void)ballast_make(dir->runner);
 }
 
 static bool is_there(int directory, const char *name)

@@ -278,12 +278,10 @@ static void resend_zones(struct runner *runner, uint64_t now_ms)
 // One that was given up is made again when there is room.
 static void look_after_ballast(struct runner *runner, uint64_t now_ms)
 {
-    struct ballast ballast;
     if (now_ms < runner->ballast_at_ms)
         return;
     runner->ballast_at_ms = now_ms + RUNNER_BALLAST_MS;
-    ballast_init(&ballast, runner->dir.runner);
-    (void)!ballast_make(&ballast);
+    (void)ballast_make(runner->dir.runner);
 }
 
 // The next network process is told where the places are now.

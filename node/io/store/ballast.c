@@ -5,20 +5,17 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-static const char name[] = BALLAST_FILE;
-
-void ballast_init(struct ballast *ballast, int directory)
+bool ballast_is_there(int directory)
 {
     struct stat status;
-    *ballast = (struct ballast){.directory = directory};
-    ballast->is_there =
-        fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) == 0 && status.st_size == BALLAST_SIZE;
+    return fstatat(directory, BALLAST_FILE, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+           status.st_size == BALLAST_SIZE;
 }
 
-static bool has_room(const struct ballast *ballast)
+static bool has_room(int directory)
 {
     struct statvfs disk;
-    return fstatvfs(ballast->directory, &disk) == 0 &&
+    return fstatvfs(directory, &disk) == 0 &&
            (uint64_t)disk.f_bavail * disk.f_frsize > (uint64_t)BALLAST_ROOM;
 }
 
@@ -36,24 +33,23 @@ static bool fill(int file)
     return fsync(file) == 0;
 }
 
-bool ballast_make(struct ballast *ballast)
+bool ballast_make(int directory)
 {
-    if (ballast->is_there)
+    if (ballast_is_there(directory))
         return true;
-    if (!has_room(ballast))
+    if (!has_room(directory))
         return false;
-    int file = openat(ballast->directory, name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+    int file = openat(directory, BALLAST_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (file < 0)
         return false;
-    ballast->is_there = fill(file);
+    bool is_filled = fill(file);
     close(file);
-    if (!ballast->is_there)
-        unlinkat(ballast->directory, name, 0);
-    return ballast->is_there;
+    if (!is_filled)
+        ballast_remove(directory);
+    return is_filled;
 }
 
-void ballast_remove(struct ballast *ballast)
+void ballast_remove(int directory)
 {
-    unlinkat(ballast->directory, name, 0);
-    ballast->is_there = false;
+    unlinkat(directory, BALLAST_FILE, 0);
 }

@@ -5,9 +5,6 @@
 #ifndef NODE_IO_STORE_BALLAST_H
 #define NODE_IO_STORE_BALLAST_H
 
-#include <stdbool.h>
-#include <stdint.h>
-
 #include "proto/base.h"
 
 #define BALLAST_FILE "ballast"
@@ -17,15 +14,9 @@ enum {
     BALLAST_ROOM = 4 * 1024 * 1024, // on the disk before a ballast is written
 };
 
-struct ballast {
-    int directory; // borrowed
-    bool is_there;
-};
-
-// Finds a ballast of full size in `directory`, if there is one.
-void ballast_init(struct ballast *ballast, int directory);
+bool ballast_is_there(int directory); // and of full size
 // Writes it unless it is there; false when the disk has less than BALLAST_ROOM left, or refuses.
-bool ballast_make(struct ballast *ballast) WARN_UNUSED;
-void ballast_remove(struct ballast *ballast);
+bool ballast_make(int directory);
+void ballast_remove(int directory);
 
 #endif

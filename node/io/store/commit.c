@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/io/store/ballast.h"
 #include "node/io/store/writer.h"
 
 static void enter(struct commit *commit, enum event_storage state)
@@ -20,17 +21,18 @@ static void say_stored(struct commit *commit, uint64_t ticket, bool refused)
     delivery_add(commit->answers, &event);
 }
 
-static void forget(struct commit *commit, struct request *request)
+// It counts no more among what is unsettled.
+static void discount(struct commit *commit, struct request *request)
 {
     atomic_fetch_sub(&commit->unsettled_bytes, request->size_bytes);
-    request_free(request);
+    request->size_bytes = 0;
 }
 
 static void forget_all(struct commit *commit, struct request_list *writes)
 {
-    struct request *request;
-    while ((request = request_take(writes)))
-        forget(commit, request);
+    for (struct request *request = writes->first; request; request = request->next)
+        discount(commit, request);
+    request_drop_all(writes);
 }
 
 void commit_fail(struct commit *commit)
@@ -76,8 +78,7 @@ static void count(struct commit *commit, struct request_list *writes)
     for (struct request *request = writes->first; request; request = request->next) {
         commit->unswept++;
         commit->unswept_bytes += request->size_bytes;
-        atomic_fetch_sub(&commit->unsettled_bytes, request->size_bytes);
-        request->size_bytes = 0;
+        discount(commit, request);
     }
 }
 
@@ -111,7 +112,7 @@ static int settle_part(struct commit *commit, struct request_list *writes)
         return outcome;
     count(commit, writes);
     acknowledge(commit, writes);
-    forget_all(commit, writes);
+    request_drop_all(writes);
     return keep_log_short(commit);
 }
 
@@ -143,7 +144,7 @@ static int settle(struct commit *commit, struct request_list *writes)
 static void enter_full(struct commit *commit)
 {
     bool is_new = commit->state != EVENT_STORAGE_FULL;
-    ballast_remove(&commit->ballast);
+    ballast_remove(commit->directory);
     enter(commit, EVENT_STORAGE_FULL);
     int outcome = is_new ? database_checkpoint(commit->database, true) : 0;
     if (outcome && outcome != STORE_FULL)
@@ -158,25 +159,17 @@ static void check(struct commit *commit, int outcome)
         commit_fail(commit);
 }
 
-// Its content goes at once, its ticket is told when those before it are settled.
-static void refuse(struct commit *commit, struct request *request)
-{
-    atomic_fetch_sub(&commit->unsettled_bytes, request->size_bytes);
-    request->size_bytes = 0;
-    buffer_deinit(&request->memory);
-    request->is_refused = true;
-    request_add(&commit->waiting, request);
-}
-
+// Of what is refused the content goes at once; its ticket is told when those before it are settled.
 static void sort_out(struct commit *commit, struct request_list *writes)
 {
-    struct request *request;
-    while ((request = request_take(writes))) {
+    for (struct request *request = writes->first; request; request = request->next) {
         if (request->write.class == EFFECT_WRITE_MUST)
-            request_add(&commit->waiting, request);
-        else
-            refuse(commit, request);
+            continue;
+        discount(commit, request);
+        buffer_deinit(&request->memory);
+        request->is_refused = true;
     }
+    request_move(writes, &commit->waiting);
 }
 
 void commit_batch(struct commit *commit, struct request_list *writes)
@@ -204,17 +197,15 @@ void commit_retry(struct commit *commit)
     if (commit->state != EVENT_STORAGE_FULL)
         return;
     int outcome = settle_waiting(commit);
-    if (outcome && outcome != STORE_FULL) {
+    if (outcome && outcome != STORE_FULL)
         commit_fail(commit);
-        return;
-    }
-    if (!outcome && ballast_make(&commit->ballast))
+    else if (!outcome && ballast_make(commit->directory))
         enter(commit, EVENT_STORAGE_OK);
 }
 
 void commit_start(struct commit *commit)
 {
-    if (!ballast_make(&commit->ballast))
+    if (!ballast_make(commit->directory))
         enter_full(commit);
 }
 

@@ -6,7 +6,6 @@
 #ifndef NODE_IO_STORE_COMMIT_H
 #define NODE_IO_STORE_COMMIT_H
 
-#include "node/io/store/ballast.h"
 #include "node/io/store/delivery.h"
 #include "node/io/store/request.h"
 #include "node/io/store/retain.h"
@@ -21,7 +20,7 @@ enum {
 struct commit {
     struct database *database; // borrowed, as the next
     struct delivery_queue *answers;
-    struct ballast ballast;
+    int directory; // borrowed: where the ballast lies
     enum event_storage state;
     struct request_list waiting; // of class MUST, while the disk is full; owned
     struct retain_task *tasks;   // history to be dropped by and by; owned

@@ -33,9 +33,7 @@ static void encode(uint64_t number, uint8_t out[PLACE_SIZE])
 static uint64_t decode(const uint8_t place[PLACE_SIZE])
 {
     uint8_t expected[PLACE_SIZE];
-    uint64_t number = 0;
-    for (size_t i = 0; i < sizeof number; i++)
-        number |= (uint64_t)place[i] << (8 * i);
+    uint64_t number = reader_u64(&(struct reader){.rest = bytes_of(place, PLACE_SIZE)});
     encode(number, expected);
     return memcmp(place, expected, PLACE_SIZE) == 0 ? number : 0;
 }

@@ -119,15 +119,17 @@ static uint8_t order_of(int64_t kind)
     return kind == ENVELOPE_CLAIM ? 1 : kind == ENVELOPE_CURSOR ? 2 : 0;
 }
 
-static int name_row(struct database *database, int64_t ledger, struct named *ret_named, bool *ret_found)
+// Adds it to the records, if it is there.
+static int name_row(struct database *database, int64_t ledger, uint8_t window, struct records *records)
 {
     int outcome;
     sqlite3_stmt *statement = database_prepare(database, "SELECT id, kind FROM ledger WHERE row = ?1",
                                                SQL_VALUES(SQL_NUMBER(ledger)));
     if (!database_next(database, statement, &outcome))
         return outcome;
-    *ret_found = database_column_id(statement, 0, ret_named->id.b, sizeof ret_named->id.b);
-    ret_named->order = order_of(sqlite3_column_int64(statement, 1));
+    struct named *named = &records->items[records->count];
+    *named = (struct named){.order = order_of(sqlite3_column_int64(statement, 1)), .window = window};
+    records->count += database_column_id(statement, 0, named->id.b, sizeof named->id.b);
     sqlite3_reset(statement);
     return 0;
 }
@@ -140,13 +142,10 @@ static int name_rows(struct database *database, struct rows *rows, int64_t momen
     if (rows->count)
         qsort(rows->items, rows->count, sizeof *rows->items, compare_rows);
     for (size_t i = 0; i < rows->count && !outcome; i++) {
-        struct named *named = &records->items[records->count];
-        bool found = false;
-        if (i && rows->items[i].ledger == rows->items[i - 1].ledger)
-            continue;
-        outcome = name_row(database, rows->items[i].ledger, named, &found);
-        named->window = (uint8_t)message_window(moment_ms, rows->items[i].at_ms);
-        records->count += found;
+        const struct found *row = &rows->items[i];
+        if (!i || row->ledger != row[-1].ledger)
+            outcome =
+                name_row(database, row->ledger, (uint8_t)message_window(moment_ms, row->at_ms), records);
     }
     if (records->count)
         qsort(records->items, records->count, sizeof *records->items, compare_named);

@@ -3,8 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/core/ledger/row.h"
 #include "node/io/store/job_records.h"
-#include "node/io/store/ranges.h"
+#include "node/io/store/series.h"
 
 static int gather(struct reading *reading, const char *sql, const struct sql_value *values)
 {
@@ -95,10 +96,7 @@ int lookup_load(struct database *database, int64_t wall_ms, const struct reading
         outcome = gather(&reading, "SELECT ledger, position FROM cursor", NULL);
     if (!outcome)
         outcome = load_items(&reading, wall_ms);
-    if (!outcome)
-        outcome = reading_finish(&reading);
-    reading_deinit(&reading);
-    return outcome;
+    return reading_finish(&reading, outcome);
 }
 
 // Who has a key can fill a store with due times that all overlap, and then ask for them.
@@ -228,6 +226,47 @@ static int answer_runs(struct reading *reading, const struct effect_query *query
                       ret_more);
 }
 
+struct search { // for runs with ids from `low` to `high`
+    struct run_id low, high;
+    struct series *found; // their due times, each once
+    size_t count, limit;
+};
+
+static void look(struct search *search, struct ledger_occurrence due, int64_t due_ms, struct run_id run)
+{
+    if (memcmp(&run, &search->low, sizeof run) < 0 || memcmp(&run, &search->high, sizeof run) > 0)
+        return;
+    due.due_ms = due_ms;
+    const struct series series = series_of(&due, due_ms);
+    for (size_t i = 0; i < search->count; i++)
+        if (series_overlap(&search->found[i], &series))
+            return;
+    if (search->count < search->limit)
+        search->found[search->count++] = series;
+}
+
+static bool search_row(void *context, const struct event_row *row, struct packet *packet)
+{
+    struct search *search = context;
+    struct row_run run;
+    (void)packet;
+    for (uint32_t i = 1; row_run(row, i, &run); i++)
+        look(search, *row_occurrence(row), run.due_ms, run.id);
+    return search->count < search->limit;
+}
+
+// All runs but the first of a block of claims or a range of results have no row of their own. Their ids
+// follow from their due times, so they are not stored: a person's question for one of them is rare, and
+// computing the ids of all that is kept takes a moment.
+static int search_ranges(struct database *database, struct search *search)
+{
+    static const char sql[] = "SELECT ledger, position FROM item INDEXED BY item_range WHERE count > 1 AND "
+                              "kind IN (64, 66) ORDER BY last DESC LIMIT ?1";
+    struct reading reading = {.database = database, .sink = &(struct reading_sink){search_row, search}};
+    int outcome = gather(&reading, sql, SQL_VALUES(SQL_NUMBER(LOOKUP_RANGE_COUNT_MAX)));
+    return reading_finish(&reading, outcome);
+}
+
 // The ids that begin with a prefix of hex digits lie between it filled up with 0 and with f.
 static bool prefix_bounds(const char *prefix, struct run_id *ret_low, struct run_id *ret_high)
 {
@@ -246,22 +285,21 @@ static bool prefix_bounds(const char *prefix, struct run_id *ret_low, struct run
 static int answer_run(struct reading *reading, const struct effect_query *query, bool *ret_more)
 {
     static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item WHERE run >= ?1 AND run <= ?2" NEWEST_FIRST;
-    struct run_id low, high;
-    if (!prefix_bounds(query->run_prefix, &low, &high))
+    struct search search = {.limit = query->limit + 1};
+    if (!prefix_bounds(query->run_prefix, &search.low, &search.high))
         return 0;
-    sqlite3_stmt *statement = database_prepare(reading->database, sql, SQL_VALUES(SQL_ID(low), SQL_ID(high)));
+    sqlite3_stmt *statement =
+        database_prepare(reading->database, sql, SQL_VALUES(SQL_ID(search.low), SQL_ID(search.high)));
     struct walk walk = {.query = &(struct effect_query){.limit = query->limit}};
     int outcome = walk_items(reading, &walk, statement, ret_more);
     if (outcome || walk.listed_count)
         return outcome;
-    size_t count = 0;
-    struct series *listed = base_alloc(query->limit + 1, sizeof *listed);
-    outcome = ranges_find_run(reading->database, &(struct ranges_wanted){low, high, query->limit + 1}, listed,
-                              &count);
-    *ret_more = count > query->limit;
-    for (size_t i = 0; i < MIN_OF(count, query->limit) && !outcome; i++)
-        outcome = gather_series(reading, &listed[i]);
-    free(listed);
+    search.found = base_alloc(search.limit, sizeof *search.found);
+    outcome = search_ranges(reading->database, &search);
+    *ret_more = !outcome && search.count > query->limit;
+    for (size_t i = 0; i < MIN_OF(search.count, query->limit) && !outcome; i++)
+        outcome = gather_series(reading, &search.found[i]);
+    free(search.found);
     return outcome;
 }
 
@@ -364,8 +402,5 @@ int lookup_query(struct database *database, const struct effect_query *query, co
     bounded.limit = MIN_OF(query->limit ? query->limit : LOOKUP_LIMIT_MAX, (uint32_t)LOOKUP_LIMIT_MAX);
     *ret_more = false;
     int outcome = answer_by_kind(&reading, &bounded, ret_more);
-    if (!outcome)
-        outcome = reading_finish(&reading);
-    reading_deinit(&reading);
-    return outcome;
+    return reading_finish(&reading, outcome);
 }

@@ -8,6 +8,7 @@ enum {
     LOOKUP_LIMIT_MAX = 10000,                 // due times, segments or lines in one answer
     LOOKUP_STEP_COUNT_MAX = 50 * 1000 * 1000, // of SQLite, to look up what belongs to them: a few seconds
     LOOKUP_ITEM_COUNT_MAX = 256 * 1024,
+    LOOKUP_RANGE_COUNT_MAX = 20000, // newest blocks and ranges in which a run is looked for
     LOOKUP_RECENT_MS = 2 * 3600 * 1000,
 };
 

@@ -3,11 +3,6 @@
 #include <stdlib.h>
 #include <zstd.h>
 
-void reading_deinit(struct reading *reading)
-{
-    free(reading->references);
-}
-
 static int compare_references(const void *a, const void *b)
 {
     const struct reading_reference *left = a;
@@ -33,13 +28,9 @@ bool reading_unpack(struct bytes packed, size_t size, struct buffer *out)
 {
     if (size > LIMIT_RECORD_SIZE_MAX)
         return false;
-    uint8_t *memory = base_alloc(size, 1);
-    size_t unpacked = ZSTD_decompress(memory, size, packed.data, packed.size);
-    bool ok = !ZSTD_isError(unpacked) && unpacked == size;
-    if (ok)
-        buffer_add(out, memory, size);
-    free(memory);
-    return ok;
+    GROW(out->data, size, out->capacity);
+    out->size = ZSTD_decompress(out->data, size, packed.data, packed.size) == size ? size : 0;
+    return out->size;
 }
 
 // *ret_packet is NULL when the record went in the meantime.
@@ -72,12 +63,11 @@ void reading_emit(struct reading *reading, const struct event_row *row, struct p
         reading->stopped = !reading->sink->take(reading->sink->context, row, packet);
 }
 
-int reading_finish(struct reading *reading)
+int reading_finish(struct reading *reading, int outcome)
 {
     struct packet *packet = NULL;
     int64_t ledger = -1;
-    int outcome = 0;
-    if (reading->count && !reading->is_ordered)
+    if (!outcome && reading->count && !reading->is_ordered)
         qsort(reading->references, reading->count, sizeof *reading->references, compare_references);
     for (size_t i = 0; i < reading->count && !outcome && !reading->stopped; i++) {
         const struct reading_reference *reference = &reading->references[i];
@@ -96,5 +86,6 @@ int reading_finish(struct reading *reading)
         reading_emit(reading, &row, packet);
     }
     packet_release(packet);
+    free(reading->references);
     return outcome;
 }

@@ -28,14 +28,14 @@ struct reading {
     bool stopped;        // the sink listens no more
 };
 
-// Appends the envelope of a record that is stored packed, and has this size. False: it is damaged.
+// Fills `out` with the envelope of a record that is stored packed, and has this size. False: it is damaged.
 bool reading_unpack(struct bytes packed, size_t size, struct buffer *out);
 
-void reading_deinit(struct reading *reading);
 // Runs a statement whose rows begin with (ledger, position).
 int reading_gather(struct reading *reading, sqlite3_stmt *statement) WARN_UNUSED;
 void reading_emit(struct reading *reading, const struct event_row *row, struct packet *packet);
-// Hands out the rows of what was gathered: each item once, each record decoded once.
-int reading_finish(struct reading *reading) WARN_UNUSED;
+// Where `outcome` is 0 it hands out the rows of what was gathered: each item once, each record decoded once.
+// Frees that in any case, and returns what came of it.
+int reading_finish(struct reading *reading, int outcome) WARN_UNUSED;
 
 #endif

@@ -3,48 +3,34 @@
 #include <stdlib.h>
 #include <string.h>
 
-static size_t own_text(struct buffer *memory, const char *text)
+static size_t text_size(const char *text)
 {
-    size_t offset = memory->size;
-    if (text)
-        buffer_add(memory, text, strlen(text) + 1);
-    return offset;
+    return text ? strlen(text) + 1 : 0;
 }
 
-static size_t own_bytes(struct buffer *memory, struct bytes bytes)
+// Room for all is made first: a buffer that grew would move what is pointed to. NULL where there is nothing.
+static const void *own(struct buffer *memory, const void *data, size_t size)
 {
-    size_t offset = memory->size;
-    buffer_add(memory, bytes.data, bytes.size);
-    return offset;
+    assert(size <= memory->capacity - memory->size);
+    buffer_add(memory, data, size);
+    return size ? memory->data + memory->size - size : NULL;
 }
 
-static struct bytes view(const struct buffer *memory, size_t offset, size_t size)
-{
-    return size ? bytes_of(memory->data + offset, size) : (struct bytes){0};
-}
-
-static const char *text_at(const struct buffer *memory, size_t offset, const char *original)
-{
-    return original ? (const char *)memory->data + offset : NULL;
-}
-
-// All is copied before any pointer is taken: the buffer moves while it grows.
 struct request *request_new_write(const struct effect_write *write)
 {
     struct request *request = base_alloc(1, sizeof *request);
     struct effect_write *copy = &request->write;
     struct buffer *memory = &request->memory;
+    size_t key_size = text_size(write->key), job_size = text_size(write->job);
+    size_t what_size = text_size(write->story.what);
+    GROW(memory->data, write->envelope.size + write->value.size + key_size + job_size + what_size,
+         memory->capacity);
     *copy = *write;
-    size_t envelope = own_bytes(memory, write->envelope);
-    size_t value = own_bytes(memory, write->value);
-    size_t key = own_text(memory, write->key);
-    size_t job = own_text(memory, write->job);
-    size_t what = own_text(memory, write->story.what);
-    copy->envelope = view(memory, envelope, write->envelope.size);
-    copy->value = view(memory, value, write->value.size);
-    copy->key = text_at(memory, key, write->key);
-    copy->job = text_at(memory, job, write->job);
-    copy->story.what = text_at(memory, what, write->story.what);
+    copy->envelope.data = own(memory, write->envelope.data, write->envelope.size);
+    copy->value.data = own(memory, write->value.data, write->value.size);
+    copy->key = own(memory, write->key, key_size);
+    copy->job = own(memory, write->job, job_size);
+    copy->story.what = own(memory, write->story.what, what_size);
     request->size_bytes = sizeof *request + memory->size;
     return request;
 }
@@ -52,12 +38,13 @@ struct request *request_new_write(const struct effect_write *write)
 struct request *request_new_query(const struct effect_query *query)
 {
     struct request *request = base_alloc(1, sizeof *request);
+    struct buffer *memory = &request->memory;
+    const char *job = query->job ? query->job : "";
+    GROW(memory->data, query->ids.size + text_size(job), memory->capacity);
     request->is_query = true;
     request->query = *query;
-    size_t ids = own_bytes(&request->memory, query->ids);
-    size_t job = own_text(&request->memory, query->job ? query->job : "");
-    request->query.ids = view(&request->memory, ids, query->ids.size);
-    request->query.job = (const char *)request->memory.data + job;
+    request->query.ids.data = own(memory, query->ids.data, query->ids.size);
+    request->query.job = own(memory, job, text_size(job));
     return request;
 }
 
@@ -72,11 +59,7 @@ void request_free(struct request *request)
 void request_add(struct request_list *list, struct request *request)
 {
     request->next = NULL;
-    if (list->last)
-        list->last->next = request;
-    else
-        list->first = request;
-    list->last = request;
+    request_move(&(struct request_list){request, request}, list);
 }
 
 struct request *request_take(struct request_list *list)

@@ -9,11 +9,10 @@
 
 #include "node/io/clock.h"
 #include "node/io/memory.h"
+#include "node/io/store/ballast.h"
 #include "node/io/store/commit.h"
-#include "node/io/store/database.h"
 #include "node/io/store/generation.h"
 #include "node/io/store/lookup.h"
-#include "node/io/store/retain.h"
 #include "node/io/store/writer.h"
 
 // After the last work memory is given back, and once more later: news is told on for some seconds.
@@ -37,44 +36,33 @@ struct store {
     size_t rest_count; // the thread's: how often memory was given back since it did anything
 };
 
-// A new file is named on the disk only once its directory is synced; SQLite syncs the file alone.
-static int open_directory(const char *path, int *ret_directory)
+int store_open(const char *path, const struct store_options *options, struct store **ret_store)
 {
     char *copy = base_copy_text(path);
     int directory = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     free(copy);
     if (directory < 0)
         return STORE_FAILED;
-    *ret_directory = directory;
-    return 0;
-}
-
-int store_open(const char *path, const struct store_options *options, struct store **ret_store)
-{
     struct store *store = base_alloc(1, sizeof *store);
-    int outcome = open_directory(path, &store->directory);
-    if (!outcome) {
-        outcome = database_open(&store->database, path, options);
-        if (!outcome && fsync(store->directory))
-            outcome = STORE_FAILED;
-        if (outcome) {
-            database_deinit(&store->database);
-            close(store->directory);
-        }
-    }
+    int outcome = database_open(&store->database, path, options);
+    // A new file is named on the disk only once its directory is synced; SQLite syncs the file alone.
+    if (!outcome && fsync(directory))
+        outcome = STORE_FAILED;
     if (outcome) {
+        database_deinit(&store->database);
+        close(directory);
         free(store);
         return outcome;
     }
     delivery_init(&store->answers);
     if (uv_mutex_init(&store->lock) || uv_cond_init(&store->handed_over))
         abort();
+    store->directory = store->commit.directory = directory;
     store->commit.database = &store->database;
     store->commit.answers = &store->answers;
     store->commit.unswept = COMMIT_SWEEP_COUNT;
     store->commit.size_max_bytes =
-        options->size_max_bytes ? options->size_max_bytes : retain_size_default(store->directory);
-    ballast_init(&store->commit.ballast, store->directory);
+        options->size_max_bytes ? options->size_max_bytes : retain_size_default(directory);
     *ret_store = store;
     return 0;
 }
@@ -121,7 +109,7 @@ int store_write_now(struct store *store, const struct effect_write *writes, size
     int outcome = write_once(store, writes, count);
     if (outcome != STORE_FULL)
         return outcome;
-    ballast_remove(&store->commit.ballast);
+    ballast_remove(store->directory);
     outcome = write_once(store, writes, count);
     if (outcome == STORE_FULL && database_checkpoint(&store->database, true) == 0)
         outcome = write_once(store, writes, count);
@@ -192,32 +180,18 @@ static bool deliver_row(void *context, const struct event_row *row, struct packe
     return delivery_add_row(&listener->store->answers, listener->query, row, packet);
 }
 
-static void say_done(struct store *store, uint64_t query, int outcome, bool more)
-{
-    struct event event = {.kind = EVENT_ROWS_DONE};
-    event.is.rows_done.query = query;
-    event.is.rows_done.failed = outcome != 0;
-    event.is.rows_done.more = more;
-    delivery_add(&store->answers, &event);
-    if (outcome == STORE_CORRUPT)
-        commit_fail(&store->commit);
-}
-
-static void load(struct store *store)
-{
-    struct listener listener = {.store = store};
-    struct reading_sink sink = {.take = deliver_row, .context = &listener};
-    int outcome = lookup_load(&store->database, clock_wall_ms(), &sink);
-    say_done(store, 0, outcome, false);
-}
-
+// NULL: what a node must know at its start, which is query 0.
 static void answer(struct store *store, const struct effect_query *query)
 {
-    struct listener listener = {.store = store, .query = query->query};
+    struct listener listener = {.store = store, .query = query ? query->query : 0};
     struct reading_sink sink = {.take = deliver_row, .context = &listener};
-    bool more = false;
-    int outcome = lookup_query(&store->database, query, &sink, &more);
-    say_done(store, query->query, outcome, more);
+    struct event done = {.kind = EVENT_ROWS_DONE, .is.rows_done.query = listener.query};
+    int outcome = query ? lookup_query(&store->database, query, &sink, &done.is.rows_done.more)
+                        : lookup_load(&store->database, clock_wall_ms(), &sink);
+    done.is.rows_done.failed = outcome != 0;
+    delivery_add(&store->answers, &done);
+    if (outcome == STORE_CORRUPT)
+        commit_fail(&store->commit);
 }
 
 static uint64_t patience_ns(const struct store *store)
@@ -261,7 +235,7 @@ static void run(void *context)
     struct store *store = context;
     struct request_list writes = {0}, queries = {0};
     commit_start(&store->commit);
-    load(store);
+    answer(store, NULL);
     while (take(store, &writes, &queries)) {
         bool is_busy = writes.first || queries.first || commit_has_tasks(&store->commit);
         if (is_busy)

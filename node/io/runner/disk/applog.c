@@ -202,11 +202,9 @@ static void reserve(struct applog *log, uint64_t wanted)
 // The ballast beside the log is there to be given up: what stops a job must be written on a full disk too.
 static bool make_room(const struct applog *log)
 {
-    struct ballast ballast;
-    ballast_init(&ballast, log->directory);
-    if (!ballast.is_there)
+    if (!ballast_is_there(log->directory))
         return false;
-    ballast_remove(&ballast);
+    ballast_remove(log->directory);
     notice_say(EFFECT_WARNING, "the disk is full; the runner gave up its ballast to write %s", log->name);
     return true;
 }
