@@ -288,7 +288,7 @@ static void the_cache_of_definitions_gives_up_the_one_not_used_for_longest(void 
         assert_true(cache.bytes <= DEFINITION_CACHE_SIZE_MAX);
         buffer_deinit(&bytes);
     }
-    definition_cache_decode(definition_cache_find(&cache, &id), &arena, &decoded);
+    assert_non_null(definition_cache_decode(&cache, &id, &arena, &decoded));
     assert_int_equal(decoded.version, definition.version);
     assert_string_equal(decoded.note, note);
     arena_deinit(&arena);

@@ -1,4 +1,3 @@
-// start_cause.c - what a command is told about why it runs: KATYDID_CAUSE, and more where there is more.
 #include "node/io/runner/start_cause.h"
 
 #include <stdio.h>
@@ -6,8 +5,6 @@
 #include <string.h>
 
 #include "crdt/stamp.h"
-#include "node/core/calendar/instant.h"
-#include "node/core/calendar/text/trigger_text.h"
 #include "node/core/cause/member_change.h"
 #include "node/io/runner/watches.h"
 
@@ -23,9 +20,7 @@ static const char *text_of(const struct check *check)
     if (check_is_backfill(check))
         return "backfill";
     enum definition_trigger_kind kind = check->definition.triggers[check->start->trigger].kind;
-    if (kind < COUNT_OF(texts) && texts[kind])
-        return texts[kind];
-    return check->start->cause == FRAME_CATCH_UP ? "catch-up" : "schedule";
+    return TEXT_AT(texts, kind, check->start->cause == FRAME_CATCH_UP ? "catch-up" : "schedule");
 }
 
 static void add(struct start_cause *cause, const char *name, const char *value)
@@ -40,7 +35,8 @@ static int64_t due_ms(const struct check *check)
         return check->happened_ms;
     if (check->start->due_ms)
         return check->start->due_ms;
-    return check->order->not_before_ms ? check->order->not_before_ms : stamp_wall_ms(check->order->stamp);
+    const struct order *order = &check->order->order;
+    return order->not_before_ms ? order->not_before_ms : stamp_wall_ms(order->stamp);
 }
 
 // A name may hold anything but a slash: its backslashes and newlines are written \\ and \n, so that a line is

@@ -116,20 +116,16 @@ static void add(struct watches *watches, const struct hash *definition, uint16_t
         notice_say(EFFECT_WARNING, "more than %d files to watch: one more is not", WATCHES_COUNT_MAX);
         return;
     }
-    GROW(watches->items, watches->count + 1, watches->capacity);
-    watches->items[watches->count++] =
+    *APPEND(watches->items, watches->count, watches->capacity) =
         (struct watches_item){.definition = *definition, .trigger = trigger, .output = -1};
 }
 
 void watches_offer(struct runner *runner, const struct hash *definition)
 {
-    const struct definition_cache_entry *entry =
-        definition_cache_find(&runner->evidence.definitions, definition);
     struct arena arena = {0};
     struct definition decoded;
-    if (!entry)
+    if (!definition_cache_decode(&runner->evidence.definitions, definition, &arena, &decoded))
         return;
-    definition_cache_decode(entry, &arena, &decoded);
     for (size_t i = 0; i < decoded.trigger_count; i++) {
         const struct watches_item *item = find_item(&runner->watches, definition, (uint16_t)i);
         if (decoded.triggers[i].kind == DEFINITION_FILE && !item)
@@ -192,11 +188,6 @@ static void follow(struct runner *runner, struct watches_item *item, uint64_t no
     check_deinit(&check);
 }
 
-static bool is_in_force(struct runner *runner, const struct watches_item *item)
-{
-    return floors_has_definition(&runner->evidence.floors, &item->definition);
-}
-
 // --- news --------------------------------------------------------------------
 
 // For people: what is no character of a text becomes a question mark.
@@ -241,13 +232,10 @@ static void tell(struct runner *runner, struct watches_news *news, uint64_t now_
 // What a person has to do about it; errno is the kernel's word.
 static void take_state(struct runner *runner, struct watches_item *item, int problem)
 {
-    const struct definition_cache_entry *entry =
-        definition_cache_find(&runner->evidence.definitions, &item->definition);
     struct arena arena = {0};
     struct definition definition;
-    if (!entry)
+    if (!definition_cache_decode(&runner->evidence.definitions, &item->definition, &arena, &definition))
         return;
-    definition_cache_decode(entry, &arena, &definition);
     const struct definition_trigger *trigger = &definition.triggers[item->trigger];
     bool is_folder = trigger->name && trigger->name[0];
     const char *word = problem == ENOENT    ? is_folder ? "no such directory" : "no such file or directory"
@@ -313,7 +301,7 @@ void watches_tick(struct runner *runner, uint64_t now_ms)
     size_t kept = 0;
     for (size_t i = 0; i < watches->count; i++) {
         struct watches_item item = watches->items[i];
-        if (is_in_force(runner, &item) && !runner->is_stopping) {
+        if (floors_has_definition(&runner->evidence.floors, &item.definition) && !runner->is_stopping) {
             follow(runner, &item, now_ms);
             watches->items[kept++] = item;
         } else {

@@ -7,7 +7,6 @@
 #include "crdt/scope.h"
 #include "node/io/runner/exec/environment.h"
 
-enum { HOUR_MS = 3600 * 1000 };
 enum { RERUN_COUNT_MAX = 2 }; // attempts after a loss, beside the retries the definition asks for
 
 int check_deny(struct check *check, const char *text, ...)
@@ -64,13 +63,12 @@ static void look_up(struct check *check, const struct check_world *world, const 
 {
     *check = (struct check){.world = world, .start = start};
     check->self = evidence_self(world->evidence);
-    check->entry = definition_cache_find(&world->evidence->definitions, &start->definition);
+    check->entry = definition_cache_decode(&world->evidence->definitions, &start->definition, &check->arena,
+                                           &check->definition);
     if (check_is_order(check) || check_is_backfill(check))
         check->order = orders_find(&world->evidence->orders, &start->cause_record);
-    if (!check->entry)
-        return;
-    definition_cache_decode(check->entry, &check->arena, &check->definition);
-    name_occurrence(check);
+    if (check->entry)
+        name_occurrence(check);
 }
 
 void check_deinit(struct check *check)
@@ -91,15 +89,6 @@ static int rule_fresh(struct check *check)
     return 0;
 }
 
-static const char *unsupported_trigger(const struct definition *definition)
-{
-    for (size_t i = 0; i < definition->trigger_count; i++) {
-        if (definition->triggers[i].kind > DEFINITION_FILE)
-            return "newer";
-    }
-    return NULL;
-}
-
 static int rule_definition(struct check *check)
 {
     const struct definition *definition = &check->definition;
@@ -118,8 +107,10 @@ static int rule_definition(struct check *check)
         return check_deny(check, "%s is paused", check->occurrence.job);
     if (definition->need_count)
         return check_deny(check, "needs %s", definition->needs[0]);
-    const char *trigger = unsupported_trigger(definition);
-    return trigger ? check_deny(check, "needs %s triggers", trigger) : 0;
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (definition->triggers[i].kind > DEFINITION_FILE)
+            return check_deny(check, "needs newer triggers");
+    return 0;
 }
 
 int check_permission(struct check *check, const char *what, const struct node_id *signer,
@@ -148,18 +139,18 @@ static int judge_definition(struct check *check)
 
 static int judge_order(struct check *check)
 {
-    const struct orders_item *order = check->order;
     if (!check_is_order(check) && !check_is_backfill(check))
         return 0;
-    if (!order)
+    if (!check->order)
         return check_need(check, &check->start->cause_record);
-    const struct permission_request request = {.record = &order->id,
+    const struct order *order = &check->order->order;
+    const struct permission_request request = {.record = &check->order->id,
                                                .action = SCOPE_TRIGGER,
                                                .namespace_name = order->namespace_name,
                                                .labels = &check->self->labels,
                                                .stamp = order->stamp,
                                                .authority_number = order->authority_number};
-    return check_permission(check, "order: ", &order->signer, &request);
+    return check_permission(check, "order: ", &check->order->signer, &request);
 }
 
 // Who is not root runs jobs as itself only. As root a user nobody knows is the start's failure, not a denial.
@@ -259,8 +250,9 @@ static int rule_room(struct check *check)
     int outcome = judge_attempt(check);
     if (outcome != 0)
         return outcome;
-    if (check->starts_per_hour && seen_count_since(check->world->seen, check->key.series,
-                                                   check->world->wall_ms - HOUR_MS) >= check->starts_per_hour)
+    if (check->starts_per_hour &&
+        seen_count_since(check->world->seen, check->key.series, check->world->wall_ms - CHECK_HOUR_MS) >=
+            check->starts_per_hour)
         return check_deny(check, "more than %zu starts of this trigger within an hour",
                           check->starts_per_hour);
     size_t live = processes_count_live(processes, &check->job_hash);
@@ -297,24 +289,25 @@ static int (*const RULES[])(struct check *check) = {
     check_due,  rule_room,       rule_at_most_once, rule_names,
 };
 
-int check_standing(struct check *check, const struct check_world *world, const struct frame_start *start)
+static int apply_rules(struct check *check, size_t first, size_t end)
 {
     int outcome = 0;
-    look_up(check, world, start);
-    for (size_t rule = 1; outcome == 0 && rule < 3; rule++) {
+    for (size_t rule = first; outcome == 0 && rule < end; rule++) {
         check->rule = (uint8_t)rule;
         outcome = RULES[rule](check);
     }
+    return outcome;
+}
+
+int check_standing(struct check *check, const struct check_world *world, const struct frame_start *start)
+{
+    look_up(check, world, start);
+    int outcome = apply_rules(check, 1, 3);
     return outcome ? outcome : judge_place(check);
 }
 
 int check_start(struct check *check, const struct check_world *world, const struct frame_start *start)
 {
-    int outcome = 0;
     look_up(check, world, start);
-    for (size_t rule = 0; outcome == 0 && rule < COUNT_OF(RULES); rule++) {
-        check->rule = (uint8_t)rule;
-        outcome = RULES[rule](check);
-    }
-    return outcome;
+    return apply_rules(check, 0, COUNT_OF(RULES));
 }

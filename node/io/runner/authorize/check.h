@@ -36,6 +36,9 @@ enum {
     CHECK_ALLOW_COUNT_MAX = 64, // live runs of one job with `busy: allow`
 };
 
+#define CHECK_HOUR_MS (3600 * 1000LL)
+#define CHECK_DAY_MS  (24 * CHECK_HOUR_MS)
+
 struct watches;
 
 // What the rules look at. Borrowed.
@@ -103,8 +106,13 @@ int check_permission(struct check *check, const char *what, const struct node_id
                      const struct permission_request *request);
 bool check_is_order(const struct check *check);
 bool check_is_backfill(const struct check *check); // a past due time, by an order
-// Causes that no due time of a calendar or an interval has.
-bool check_is_of_no_calendar(enum frame_cause cause);
+// It names a cause that no due time of a calendar or an interval has.
+bool check_has_other_cause(const struct check *check);
+// The journal may forget old marks of a series and then denies whatever is older. This makes the cause of the
+// start a series of its own.
+void check_part_series(struct check *check);
+// What the definition's times are in; NULL: denied.
+const struct zone *check_zone(struct check *check);
 // How long waiting in a queue, and the attempts before this one, may have taken.
 int64_t check_waiting_ms(const struct check *check);
 // What starts of an interval by a corrected clock cost, and up to where they are paid for (intervals.h).
@@ -115,8 +123,5 @@ int64_t check_wall_ms(const struct check *check);
 int check_due(struct check *check); // rule 4; check_due.c
 // Rule 4 for a trigger without a calendar; check_happening.c
 int check_happening(struct check *check, const struct definition_trigger *trigger);
-
-// Rule 4 for what comes after other jobs; check_upstream.c
-int check_upstream(struct check *check, const struct definition_trigger *trigger);
 
 #endif

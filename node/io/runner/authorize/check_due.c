@@ -5,12 +5,7 @@
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/trigger.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/zone.h"
 #include "node/io/runner/authorize/check.h"
-
-#define MINUTE_MS (60 * 1000LL)
-#define HOUR_MS   (60 * MINUTE_MS)
-#define DAY_MS    (24 * HOUR_MS)
 
 enum { GROWTH_ONE = 1000 };
 
@@ -23,8 +18,9 @@ static int64_t earlier_attempts_ms(const struct check *check)
     int64_t grace_ms = definition->grace_ms ? (int64_t)definition->grace_ms : DEFINITION_GRACE_MS_DEFAULT;
     int64_t delay_ms = (int64_t)definition->retry_delay_ms, sum_ms = 0;
     for (unsigned attempt = 1; attempt < check->start->attempt && sum_ms < SEEN_AGE_MS; attempt++) {
-        sum_ms += MIN_OF(limit_ms, DAY_MS * 8) + MIN_OF(grace_ms, DAY_MS) + MIN_OF(delay_ms, DAY_MS * 8);
-        if (definition->retry_growth_milli > GROWTH_ONE && delay_ms < DAY_MS * 8)
+        sum_ms += MIN_OF(limit_ms, CHECK_DAY_MS * 8) + MIN_OF(grace_ms, CHECK_DAY_MS) +
+                  MIN_OF(delay_ms, CHECK_DAY_MS * 8);
+        if (definition->retry_growth_milli > GROWTH_ONE && delay_ms < CHECK_DAY_MS * 8)
             delay_ms = delay_ms * (int64_t)definition->retry_growth_milli / GROWTH_ONE;
     }
     return MIN_OF(sum_ms, SEEN_AGE_MS);
@@ -34,7 +30,7 @@ static int64_t earlier_attempts_ms(const struct check *check)
 int64_t check_waiting_ms(const struct check *check)
 {
     bool waited = check->start->cause == FRAME_QUEUED || check->start->attempt > 1;
-    return (waited ? DAY_MS : 0) + earlier_attempts_ms(check);
+    return (waited ? CHECK_DAY_MS : 0) + earlier_attempts_ms(check);
 }
 
 // By how much a start may be later than due though nothing is in its way.
@@ -49,13 +45,13 @@ static int64_t window_ms(const struct check *check, const struct due *due)
 {
     const struct definition *definition = &check->definition;
     const struct definition_trigger *source = &definition->triggers[check->start->trigger];
-    int64_t window_ms = MINUTE_MS;
+    int64_t window_ms = 60 * 1000;
     if (source->kind == DEFINITION_AT && source->expires_ms)
         return (int64_t)source->expires_ms + (check->start->attempt > 1 ? check_waiting_ms(check) : 0);
     if (definition->catch_up != DEFINITION_CATCH_UP_NONE && definition->catch_up_within_ms)
         window_ms = MAX_OF(window_ms, (int64_t)definition->catch_up_within_ms);
     else if (definition->catch_up != DEFINITION_CATCH_UP_NONE)
-        window_ms = MAX_OF(window_ms, MIN_OF(due_period_ms(due, check->start->due_ms), HOUR_MS));
+        window_ms = MAX_OF(window_ms, MIN_OF(due_period_ms(due, check->start->due_ms), CHECK_HOUR_MS));
     return window_ms + starts_later_ms(definition) + check_waiting_ms(check);
 }
 
@@ -111,7 +107,7 @@ static int judge_time(struct check *check, const struct due *due)
 // Is the order for this job, and are we within the times it is for?
 static int judge_meant(struct check *check, int64_t longer_ms)
 {
-    const struct orders_item *order = check->order;
+    const struct order *order = &check->order->order;
     const struct definition *definition = &check->definition;
     int64_t wall_ms = check->world->wall_ms;
     if (strcmp(order->namespace_name, definition->namespace_name) != 0 ||
@@ -128,7 +124,7 @@ static int judge_meant(struct check *check, int64_t longer_ms)
 
 static int judge_past(struct check *check, const struct due *due)
 {
-    const struct orders_item *order = check->order;
+    const struct order *order = &check->order->order;
     int64_t due_ms = check->start->due_ms;
     if (due_ms < order->from_ms || due_ms > order->until_ms || !order->from_ms)
         return check_deny(check, "the order is for other due times");
@@ -140,17 +136,25 @@ static int judge_past(struct check *check, const struct due *due)
     return judge_meant(check, LIMIT_ORDER_MS_MAX);
 }
 
+const struct zone *check_zone(struct check *check)
+{
+    const struct zone *zone = zone_files_zone(check->world->zones, check->definition.zone);
+    if (!zone && !due_needs_zone(&check->definition))
+        return zone_utc();
+    if (!zone)
+        check_deny(check, "time zone %s is not known here", check->definition.zone);
+    return zone;
+}
+
 static int judge_trigger(struct check *check)
 {
     const struct definition *definition = &check->definition;
     bool local = strcmp(definition->zone, "local") == 0;
     if (local && definition->spread != DEFINITION_SPREAD_ALL && !definition->node[0])
         return check_deny(check, "zone local needs a job for one named node or for each");
-    const struct zone *zone = zone_files_zone(check->world->zones, definition->zone);
-    if (!zone && !due_needs_zone(definition))
-        zone = zone_utc();
+    const struct zone *zone = check_zone(check);
     if (!zone)
-        return check_deny(check, "time zone %s is not known here", definition->zone);
+        return CHECK_DENIED;
     struct due *due = NULL;
     struct trigger_error error = {0};
     int outcome = due_open(definition, check->start->trigger, zone, &due, &error);
@@ -165,7 +169,7 @@ static int judge_trigger(struct check *check)
 
 static int judge_order(struct check *check)
 {
-    const struct orders_item *order = check->order;
+    const struct order *order = &check->order->order;
     if (check->start->due_ms != 0)
         return check_deny(check, "an order has no due time");
     if (order->from_ms)
@@ -173,19 +177,18 @@ static int judge_order(struct check *check)
     return judge_meant(check, 0);
 }
 
-// The journal forgets old marks of a series and then denies whatever is older; each order is one of its own.
-static int check_backfill(struct check *check)
+void check_part_series(struct check *check)
 {
     uint64_t part;
     memcpy(&part, check->start->cause_record.b, sizeof part);
     check->key.series = (check->key.series ^ part) | 1;
-    return judge_trigger(check);
 }
 
-bool check_is_of_no_calendar(enum frame_cause cause)
+bool check_has_other_cause(const struct check *check)
 {
+    enum frame_cause cause = check->start->cause;
     return cause == FRAME_ORDERED || cause == FRAME_EVENT || cause == FRAME_UPSTREAM || cause == FRAME_BOOT ||
-           cause == FRAME_MEMBER || cause == FRAME_FILE;
+           cause == FRAME_MEMBER || cause == FRAME_FILE || !hash_is_zero(&check->start->cause_record);
 }
 
 int check_due(struct check *check)
@@ -199,14 +202,16 @@ int check_due(struct check *check)
     if (start->trigger >= check->definition.trigger_count)
         return check_deny(check, "the definition has no trigger %u", start->trigger + 1u);
     const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];
-    if (check_is_backfill(check))
-        return check_backfill(check);
+    if (check_is_backfill(check)) {
+        check_part_series(check);
+        return judge_trigger(check);
+    }
     int outcome = trigger->kind == DEFINITION_EVERY || due_has_calendar(trigger) ? judge_offset(check) : 0;
     if (outcome)
         return outcome;
     if (!due_has_calendar(trigger))
         return check_happening(check, trigger);
-    if (check_is_of_no_calendar(start->cause) || !hash_is_zero(&start->cause_record))
+    if (check_has_other_cause(check))
         return check_deny(check, "a due time of a calendar has no other cause");
     return judge_trigger(check);
 }

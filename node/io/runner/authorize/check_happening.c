@@ -8,22 +8,13 @@
 #include "crdt/stamp.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/zone.h"
 #include "node/core/cause/boot.h"
 #include "node/core/cause/event_fate.h"
 #include "node/core/cause/member_change.h"
 #include "node/io/runner/authorize/check.h"
 #include "node/io/runner/watches.h"
 
-// The journal may forget old marks of a trigger and then denies whatever is older; a boot has no time that
-// could be trusted, so each boot is a series of its own.
-static void part_series(struct check *check)
-{
-    uint64_t part;
-    memcpy(&part, check->start->cause_record.b, sizeof part);
-    check->key.series = (check->key.series ^ part) | 1;
-}
-
+// A boot has no time that could be trusted, so each is a series of its own.
 static int judge_boot(struct check *check, const struct definition_trigger *trigger)
 {
     const struct check_world *world = check->world;
@@ -38,7 +29,7 @@ static int judge_boot(struct check *check, const struct definition_trigger *trig
     if (check->definition.spread != DEFINITION_SPREAD_ALL && !check->definition.node[0])
         return check_deny(check, "a boot trigger needs a job for one named node or for each");
     check->happened_ms = boot_due_ms(check_wall_ms(check), world->boottime_ns, trigger->delay_ms);
-    part_series(check);
+    check_part_series(check);
     return 0;
 }
 
@@ -51,7 +42,7 @@ static int judge_file(struct check *check)
         return check_deny(check, "no such change of a file was seen here");
     check->happened_ms = news->wall_ms;
     check->news = news;
-    part_series(check);
+    check_part_series(check);
     return 0;
 }
 
@@ -64,7 +55,7 @@ static int judge_after_end(struct check *check, const struct definition_trigger 
         intervals_find(check->world->intervals, &check->job_hash, start->trigger);
     int64_t first_ms =
         MAX_OF(stamp_wall_ms(definition->since) + (int64_t)trigger->period_ms, definition->not_before_ms);
-    if (!hash_is_zero(&start->cause_record) || check_is_of_no_calendar(start->cause))
+    if (check_has_other_cause(check))
         return check_deny(check, "an interval has no other cause");
     if (start->due_ms > check_wall_ms(check))
         return check_deny(check, "it is due in %lld ms by this node's clock",
@@ -80,6 +71,12 @@ static int judge_after_end(struct check *check, const struct definition_trigger 
     return 0;
 }
 
+static bool is_meant(const struct definition_trigger *trigger, const struct directory_node *node)
+{
+    return labels_cover(&node->labels, &trigger->where) &&
+           (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
+}
+
 static int judge_node(struct check *check, const struct definition_trigger *trigger)
 {
     const struct directory_node *node = evidence_node(check->world->evidence, &check->event->signer);
@@ -89,8 +86,7 @@ static int judge_node(struct check *check, const struct definition_trigger *trig
         return check_need(check, &check->event->id); // who needs it is shown its signer again too
     if (node->is_revoked)
         return check_deny(check, "the node that emitted the event is revoked");
-    if (!labels_cover(&node->labels, &trigger->where) ||
-        (trigger->node[0] && strcmp(trigger->node, node->name) != 0))
+    if (!is_meant(trigger, node))
         return check_deny(check, "the job does not listen to events of %s", node->name);
     return 0;
 }
@@ -158,8 +154,7 @@ static int judge_member(struct check *check, const struct definition_trigger *tr
         return check_deny(check, "the job does not wait for such a change of members");
     if (!node)
         return check_deny(check, "nothing proves who the member is");
-    if (!labels_cover(&node->labels, &trigger->where) ||
-        (trigger->node[0] && strcmp(trigger->node, node->name) != 0))
+    if (!is_meant(trigger, node))
         return check_deny(check, "the job does not wait for changes of %s", node->name);
     check->member = node;
     check->starts_per_hour = starts_per_hour(trigger);
@@ -168,11 +163,71 @@ static int judge_member(struct check *check, const struct definition_trigger *tr
     return 0;
 }
 
+// As what is caught up; and it may have waited for a day.
+static int64_t upstream_window_ms(const struct definition *definition)
+{
+    int64_t window_ms = definition->catch_up == DEFINITION_CATCH_UP_NONE ? 60 * 1000
+                        : definition->catch_up_within_ms ? (int64_t)definition->catch_up_within_ms
+                                                         : CHECK_HOUR_MS;
+    return window_ms + CHECK_DAY_MS;
+}
+
+static int judge_upstream_time(struct check *check, int64_t ended_ms)
+{
+    int64_t wall_ms = check->world->wall_ms;
+    if (ended_ms <= stamp_wall_ms(check->definition.since))
+        return check_deny(check, "what it comes after ended before this schedule began");
+    if (ended_ms + upstream_window_ms(&check->definition) < wall_ms)
+        return check_deny(check, "what it comes after ended too long ago");
+    check->happened_ms = MIN_OF(ended_ms, wall_ms);
+    return 0;
+}
+
+// What comes after other jobs: the ends it is due by were shown, signed by
+// nodes of the fleet, and make the cause it names, recomputed with the functions of the core.
+//
+// Whether an end is one of a hook, which other hooks do not hear of, is the core's to know: the runner has
+// the definitions of what it starts, not of what that comes after.
+//
+// A network process in wrong hands signs with this node's key, so it can invent an end. What it gains by
+// that is bounded: a start of a command that an operator signed to follow, RATE_PER_HOUR times an hour.
+static int judge_upstream(struct check *check, const struct definition_trigger *trigger)
+{
+    const struct evidence *evidence = check->world->evidence;
+    const struct upstream_trigger of = {check->occurrence.job, trigger, check->start->trigger};
+    const struct shown_item *shown = shown_find(&evidence->shown, &check->start->cause_record);
+    struct upstream_end ends[LIMIT_UPSTREAM_COUNT_MAX];
+    struct hash cause;
+    int64_t ended_ms = 0;
+    size_t count = trigger->all ? trigger->job_count : 1;
+    for (size_t i = 0; i < count; i++) {
+        if (!shown || !shown->ends[i])
+            return check_need(check, &check->start->cause_record);
+        if (!evidence_find_node(evidence, &shown->ends[i]->signer))
+            return check_deny(check, "who signed what it comes after is no node of this fleet any more");
+        ends[i] = shown->ends[i]->end;
+        ends[i].job = shown->ends[i]->job;
+        ended_ms = MAX_OF(ended_ms, ends[i].ended_ms);
+    }
+    if (!upstream_cause(&of, ends, count, &cause))
+        return check_deny(check, "what was shown is not what it comes after");
+    if (!hash_equal(&cause, &check->start->cause_record))
+        return check_deny(check, "what was shown has another cause");
+    check->after = (struct rate_start){check->job_hash, {{0}}, cause, check->world->now_ms};
+    if (!trigger->all)
+        check->after.upstream = job_hash_of(ends[0].job, 0);
+    if (!rate_allows(check->world->rate, &check->after))
+        return check_deny(check, "it came after %s %d times within an hour",
+                          trigger->all ? "other jobs" : name_short_job(ends[0].job), (int)RATE_PER_HOUR);
+    check->shown = shown;
+    check_part_series(check);
+    return judge_upstream_time(check, ended_ms);
+}
+
 // By when it happened, as the core judges it; a boot, a file and a member by when they start.
 static int judge_limits(struct check *check, const struct definition_trigger *trigger)
 {
     const struct definition *definition = &check->definition;
-    const struct zone *zone = zone_files_zone(check->world->zones, definition->zone);
     struct trigger_error error = {0};
     struct due *limits = NULL;
     bool has_time = trigger->kind == DEFINITION_EVENT || trigger->kind == DEFINITION_AFTER;
@@ -181,10 +236,9 @@ static int judge_limits(struct check *check, const struct definition_trigger *tr
         at_ms = check->start->due_ms;
     if (!definition->blackout_count && !definition->not_before_ms && !definition->not_after_ms)
         return 0;
-    if (!zone && !due_needs_zone(definition))
-        zone = zone_utc();
+    const struct zone *zone = check_zone(check);
     if (!zone)
-        return check_deny(check, "time zone %s is not known here", definition->zone);
+        return CHECK_DENIED;
     int outcome = due_open_limits(definition, zone, &limits, &error);
     if (outcome)
         return check_deny(check, "its blackouts cannot be computed: %s", error.text);
@@ -202,12 +256,9 @@ static int judge_cause(struct check *check, const struct definition_trigger *tri
         return check_deny(check, "what happens has no due time");
     if (hash_is_zero(&start->cause_record))
         return check_deny(check, "nothing is said to have happened");
-    int outcome;
     switch (trigger->kind) {
     case DEFINITION_AFTER:
-        outcome = check_upstream(check, trigger);
-        part_series(check);
-        return outcome;
+        return judge_upstream(check, trigger);
     case DEFINITION_BOOT:
         return judge_boot(check, trigger);
     case DEFINITION_FILE:

@@ -30,8 +30,8 @@ struct intervals {                // one a trigger that operators signed: they a
 
 void intervals_deinit(struct intervals *intervals); // safe on a zeroed one
 // NULL: nothing of it has started.
-const struct intervals_item *intervals_find(const struct intervals *intervals, const struct hash *job,
-                                            uint16_t trigger);
+struct intervals_item *intervals_find(const struct intervals *intervals, const struct hash *job,
+                                      uint16_t trigger);
 // Up to where the starts before this one are paid for; the next is allowed once that has passed.
 uint64_t intervals_paid_ns(const struct intervals *intervals, const struct hash *job, uint16_t trigger,
                            uint64_t period_ns, uint64_t now_ns);

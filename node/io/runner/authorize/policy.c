@@ -96,26 +96,18 @@ static bool read_line(struct policy *policy, char *text, unsigned number)
     return true;
 }
 
-static void read_text(struct policy *policy, char *text)
-{
-    unsigned number = 1;
-    for (char *line = text; line; number++) {
-        char *end = strchr(line, '\n');
-        if (end)
-            *end = '\0';
-        if (!read_line(policy, line, number)) {
-            reason_set(&policy->problem, "policy: line %u of %s is not understood, so nothing starts", number,
-                       policy->path);
-            return;
-        }
-        line = end ? end + 1 : NULL;
-    }
-}
-
 static bool is_private(const struct stat *status)
 {
     bool owner = status->st_uid == 0 || status->st_uid == geteuid();
     return owner && S_ISREG(status->st_mode) && !(status->st_mode & (S_IWGRP | S_IWOTH));
+}
+
+static void read_text(struct policy *policy, char *text)
+{
+    for (unsigned number = 1; text && !policy->problem.text[0]; number++)
+        if (!read_line(policy, strsep(&text, "\n"), number))
+            reason_set(&policy->problem, "policy: line %u of %s is not understood, so nothing starts", number,
+                       policy->path);
 }
 
 static void read_file(struct policy *policy, int fd)
@@ -165,7 +157,7 @@ static char *join_command(const struct definition *definition)
 {
     struct buffer text = {0};
     if (definition->shell) {
-        buffer_add(&text, "/bin/sh -c ", 11);
+        buffer_add_text(&text, "/bin/sh -c ");
         buffer_add_text(&text, definition->shell);
     }
     for (size_t i = 0; !definition->shell && i < definition->argument_count; i++) {
@@ -177,12 +169,6 @@ static char *join_command(const struct definition *definition)
     return (char *)text.data;
 }
 
-static bool matches(const struct policy_line *line, const struct definition *definition, const char *command)
-{
-    const char *const values[] = {definition->user, definition->namespace_name, command};
-    return fnmatch(line->pattern, values[line->subject], FNM_NOESCAPE) == 0;
-}
-
 bool policy_allows(struct policy *policy, const struct definition *definition, struct reason *ret_reason)
 {
     if (!policy->path)
@@ -192,16 +178,14 @@ bool policy_allows(struct policy *policy, const struct definition *definition, s
         *ret_reason = policy->problem;
         return false;
     }
-    bool allowed = true;
     char *command = join_command(definition);
-    for (size_t i = 0; i < policy->line_count; i++)
-        if (matches(&policy->lines[i], definition, command)) {
-            allowed = policy->lines[i].allows;
-            if (!allowed)
-                reason_set(ret_reason, "policy: denied by line %u of %s", policy->lines[i].number,
-                           policy->path);
-            break;
-        }
+    const char *const values[] = {definition->user, definition->namespace_name, command}; // by enum subject
+    const struct policy_line *line = NULL;
+    for (size_t i = 0; i < policy->line_count && !line; i++)
+        if (fnmatch(policy->lines[i].pattern, values[policy->lines[i].subject], FNM_NOESCAPE) == 0)
+            line = &policy->lines[i];
     free(command);
-    return allowed;
+    if (line && !line->allows)
+        reason_set(ret_reason, "policy: denied by line %u of %s", line->number, policy->path);
+    return !line || line->allows;
 }

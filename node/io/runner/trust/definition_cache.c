@@ -22,10 +22,7 @@ static void link_newest(struct definition_cache *cache, struct definition_cache_
 {
     entry->newer = NULL;
     entry->older = cache->newest;
-    if (cache->newest)
-        cache->newest->newer = entry;
-    else
-        cache->oldest = entry;
+    *(cache->newest ? &cache->newest->newer : &cache->oldest) = entry;
     cache->newest = entry;
 }
 
@@ -82,10 +79,15 @@ const struct definition_cache_entry *definition_cache_find(struct definition_cac
     return NULL;
 }
 
-void definition_cache_decode(const struct definition_cache_entry *entry, struct arena *arena,
-                             struct definition *ret)
+const struct definition_cache_entry *definition_cache_decode(struct definition_cache *cache,
+                                                             const struct hash *id, struct arena *arena,
+                                                             struct definition *ret)
 {
+    const struct definition_cache_entry *entry = definition_cache_find(cache, id);
+    if (!entry)
+        return NULL;
     arena_allow(arena, entry->size);
     int outcome = definition_decode(bytes_of(entry->body, entry->size), arena, ret);
     assert(outcome == 0); // it was decoded before it was added
+    return entry;
 }

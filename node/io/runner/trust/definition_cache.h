@@ -32,8 +32,9 @@ void definition_cache_add(struct definition_cache *cache, const struct hash *id,
 // NULL: not here. Valid until the next add. Counts as a use.
 const struct definition_cache_entry *definition_cache_find(struct definition_cache *cache,
                                                            const struct hash *id);
-// Decodes into `arena`; pointers live as long as arena and entry.
-void definition_cache_decode(const struct definition_cache_entry *entry, struct arena *arena,
-                             struct definition *ret);
+// Finds it and decodes it into `arena`; pointers live as long as arena and entry.
+const struct definition_cache_entry *definition_cache_decode(struct definition_cache *cache,
+                                                             const struct hash *id, struct arena *arena,
+                                                             struct definition *ret);
 
 #endif

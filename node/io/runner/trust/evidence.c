@@ -10,7 +10,7 @@
 static int write_file(int directory, const char *name, const struct bytes *entries, size_t count)
 {
     struct applog log;
-    int r = applog_open(&log, directory, name, applog_ignore, NULL);
+    int r = applog_open(&log, directory, name, NULL, NULL);
     for (size_t i = 0; r == 0 && i < count; i++)
         r = applog_append(&log, entries[i]);
     if (r == 0)
@@ -41,15 +41,14 @@ int evidence_create(int runner_directory, const struct evidence_first *first)
 
 // --- opening it --------------------------------------------------------------
 
-struct loading {
-    struct evidence *evidence;
-    struct buffer *node_records; // owned
-    size_t node_count, node_capacity;
+struct node_records {
+    struct buffer *items; // owned
+    size_t count, capacity;
 };
 
 static void load_authority(void *context, struct bytes envelope)
 {
-    struct evidence *evidence = ((struct loading *)context)->evidence;
+    struct evidence *evidence = context;
     uint64_t needed;
     if (!evidence->authority.genesis_envelope.size)
         (void)!authority_log_init(&evidence->authority, envelope, &evidence->pin.fleet);
@@ -59,55 +58,49 @@ static void load_authority(void *context, struct bytes envelope)
 
 static void load_node(void *context, struct bytes envelope)
 {
-    struct loading *loading = context;
-    struct buffer *copy = APPEND(loading->node_records, loading->node_count, loading->node_capacity);
-    *copy = (struct buffer){0};
-    buffer_add(copy, envelope.data, envelope.size);
+    struct node_records *records = context;
+    struct buffer copy = {0};
+    buffer_add(&copy, envelope.data, envelope.size);
+    *APPEND(records->items, records->count, records->capacity) = copy;
 }
 
 // Some records rest on others; they are tried again as long as others go in.
-static void restore_nodes(struct loading *loading)
+static int open_nodes(struct evidence *evidence, int directory)
 {
-    size_t added;
-    do {
-        added = 0;
-        for (size_t i = 0; i < loading->node_count; i++)
-            added += directory_restore(&loading->evidence->directory, &loading->evidence->authority,
-                                       buffer_view(&loading->node_records[i])) == 0;
-    } while (added);
+    struct node_records records = {0};
+    int r = applog_open(&evidence->node_file, directory, "node", load_node, &records);
+    for (bool has_added = r == 0; has_added;) {
+        has_added = false;
+        for (size_t i = 0; i < records.count; i++)
+            has_added |= directory_restore(&evidence->directory, &evidence->authority,
+                                           buffer_view(&records.items[i])) == 0;
+    }
+    for (size_t i = 0; i < records.count; i++)
+        buffer_deinit(&records.items[i]);
+    free(records.items);
+    return r;
 }
 
-static void loading_deinit(struct loading *loading)
+static bool is_open(int r, const char *name, struct reason *ret_reason)
 {
-    for (size_t i = 0; i < loading->node_count; i++)
-        buffer_deinit(&loading->node_records[i]);
-    free(loading->node_records);
+    if (r != 0)
+        reason_set(ret_reason, "runner/%s: %s", name, strerror(-r));
+    return r == 0;
 }
 
 static bool open_logs(struct evidence *evidence, int directory, struct reason *ret_reason)
 {
-    struct loading loading = {.evidence = evidence};
-    int r = applog_open(&evidence->authority_file, directory, "authority", load_authority, &loading);
-    if (r != 0) {
-        reason_set(ret_reason, "runner/authority: %s", strerror(-r));
+    int r = applog_open(&evidence->authority_file, directory, "authority", load_authority, evidence);
+    if (!is_open(r, "authority", ret_reason))
         return false;
-    }
     if (!evidence->authority.genesis_envelope.size) {
         reason_set(ret_reason, "runner/authority does not begin with the genesis of this fleet");
         return false;
     }
-    r = applog_open(&evidence->node_file, directory, "node", load_node, &loading);
-    if (r == 0)
-        restore_nodes(&loading);
-    loading_deinit(&loading);
-    if (r != 0) {
-        reason_set(ret_reason, "runner/node: %s", strerror(-r));
-        return false;
-    }
-    r = floors_open(&evidence->floors, directory);
-    if (r != 0)
-        reason_set(ret_reason, "runner/floors: %s", strerror(-r));
-    return r == 0;
+    // A revocation may have come before a crash kept its consequences from the floors.
+    return is_open(open_nodes(evidence, directory), "node", ret_reason) &&
+           is_open(floors_open(&evidence->floors, directory), "floors", ret_reason) &&
+           is_open(floors_recheck(&evidence->floors, &evidence->authority), "floors", ret_reason);
 }
 
 bool evidence_open(struct evidence *evidence, int runner_directory, struct reason *ret_reason)
@@ -122,13 +115,8 @@ bool evidence_open(struct evidence *evidence, int runner_directory, struct reaso
     else if (r != 0)
         reason_set(ret_reason, "runner/pin: %s", r == -EBADMSG ? "damaged" : strerror(-r));
     evidence->self = node_id_of(&evidence->pin.node_key);
-    if (r == 0 && open_logs(evidence, runner_directory, ret_reason)) {
-        // A revocation may have come before a crash kept its consequences from the floors.
-        r = floors_recheck(&evidence->floors, &evidence->authority);
-        if (r == 0)
-            return true;
-        reason_set(ret_reason, "runner/floors: %s", strerror(-r));
-    }
+    if (r == 0 && open_logs(evidence, runner_directory, ret_reason))
+        return true;
     evidence_close(evidence);
     return false;
 }

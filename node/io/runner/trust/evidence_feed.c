@@ -6,17 +6,19 @@
 
 enum { OTHER_RECORD_COUNT_MAX = 16384 };
 
-static void refuse(struct evidence_answer *answer, const char *why)
-{
-    answer->ok = false;
-    reason_set(&answer->reason, "%s", why);
-}
+struct feeding { // of one record
+    struct evidence *evidence;
+    struct envelope envelope;
+    struct arena arena; // of what its body is decoded to
+    struct evidence_answer answer;
+};
 
-static int refuse_disk(struct evidence_answer *answer, int error)
+// Returns 0: that is no error of ours.
+static int refuse(struct feeding *feeding, const char *why)
 {
-    answer->ok = false;
-    reason_set(&answer->reason, "cannot be written: %s", strerror(-error));
-    return error;
+    feeding->answer.ok = false;
+    reason_set(&feeding->answer.reason, "%s", why);
+    return 0;
 }
 
 static const struct public_key *find_key(const struct evidence *evidence, const struct node_id *signer)
@@ -28,39 +30,32 @@ static const struct public_key *find_key(const struct evidence *evidence, const 
 
 // --- who may sign, and who this node is --------------------------------------
 
-static int feed_authority(struct evidence *evidence, const struct envelope *envelope,
-                          struct evidence_answer *answer)
+static int feed_authority(struct feeding *feeding)
 {
+    struct evidence *evidence = feeding->evidence;
     uint64_t needed;
-    int outcome = authority_log_add(&evidence->authority, envelope->whole, &needed);
+    int outcome = authority_log_add(&evidence->authority, feeding->envelope.whole, &needed);
     if (outcome == AUTHORITY_LOG_KNOWN)
         return 0;
-    if (outcome != 0 && outcome != AUTHORITY_LOG_FORK) {
-        refuse(answer, authority_log_outcome_text(outcome));
-        return 0;
-    }
-    int r = applog_append(&evidence->authority_file, envelope->whole);
+    if (outcome != 0 && outcome != AUTHORITY_LOG_FORK)
+        return refuse(feeding, authority_log_outcome_text(outcome));
+    int r = applog_append(&evidence->authority_file, feeding->envelope.whole);
     directory_recheck(&evidence->directory, &evidence->authority);
     directory_recheck(&evidence->others, &evidence->authority);
-    if (r == 0)
-        r = floors_recheck(&evidence->floors, &evidence->authority);
-    return r == 0 ? 0 : refuse_disk(answer, r);
+    return r ? r : floors_recheck(&evidence->floors, &evidence->authority);
 }
 
 // A node record of an operator about this node.
-static bool is_about_us(const struct evidence *evidence, const struct envelope *envelope)
+static bool is_about_us(struct feeding *feeding)
 {
+    const struct evidence *evidence = feeding->evidence;
+    const struct envelope *envelope = &feeding->envelope;
     const struct public_key *key = authority_log_find_key(&evidence->authority, &envelope->signer);
     struct node_record record;
-    struct arena arena = {0};
-    if (envelope->kind != ENVELOPE_NODE || !key ||
-        envelope_verify(envelope, &evidence->pin.fleet, key, NULL) != 0)
-        return false;
-    arena_allow(&arena, envelope->body.size);
-    bool ours = node_record_decode(envelope->body, &arena, &record) == 0 &&
-                memcmp(&record.node_key, &evidence->pin.node_key, sizeof record.node_key) == 0;
-    arena_deinit(&arena);
-    return ours;
+    return envelope->kind == ENVELOPE_NODE && key &&
+           envelope_verify(envelope, &evidence->pin.fleet, key, NULL) == 0 &&
+           node_record_decode(envelope->body, &feeding->arena, &record) == 0 &&
+           memcmp(&record.node_key, &evidence->pin.node_key, sizeof record.node_key) == 0;
 }
 
 // What proves other nodes is shown again with each event of theirs, so it may be forgotten at any time.
@@ -80,152 +75,110 @@ static void feed_other(struct evidence *evidence, const struct envelope *envelop
     }
 }
 
-static int feed_node(struct evidence *evidence, const struct envelope *envelope,
-                     struct evidence_answer *answer)
+static int feed_node(struct feeding *feeding)
 {
+    struct evidence *evidence = feeding->evidence;
+    const struct envelope *envelope = &feeding->envelope;
     const struct directory_record *kept =
-        directory_find_record(&evidence->directory, &(struct record_id){answer->record});
+        directory_find_record(&evidence->directory, &(struct record_id){feeding->answer.record});
     bool is_kept = kept && bytes_equal(directory_record_bytes(kept), envelope->whole);
     feed_other(evidence, envelope, is_kept);
-    if (is_kept || (evidence_self(evidence) && !is_about_us(evidence, envelope)))
+    if (is_kept || (evidence_self(evidence) && !is_about_us(feeding)))
         return 0; // it says nothing new about us
     int outcome = directory_add(&evidence->directory, &evidence->authority, envelope->whole);
     if (outcome == DIRECTORY_KNOWN || outcome == DIRECTORY_OUTDATED)
         return 0;
-    if (outcome != 0) {
-        refuse(answer, directory_outcome_text(outcome));
-        return 0;
-    }
-    int r = applog_append(&evidence->node_file, envelope->whole);
-    return r == 0 ? 0 : refuse_disk(answer, r);
+    if (outcome != 0)
+        return refuse(feeding, directory_outcome_text(outcome));
+    return applog_append(&evidence->node_file, envelope->whole);
 }
 
 // --- jobs --------------------------------------------------------------------
 
-// Signature and record id. False: refused.
-static bool verify(const struct evidence *evidence, const struct envelope *envelope,
-                   struct evidence_answer *answer)
+// False: refused. `key` NULL: its signer is not known.
+static bool is_signed_by(struct feeding *feeding, const struct public_key *key)
 {
-    const struct public_key *key = authority_log_find_key(&evidence->authority, &envelope->signer);
-    int outcome = key ? envelope_verify(envelope, &evidence->pin.fleet, key, NULL) : 0;
+    int outcome = key ? envelope_verify(&feeding->envelope, &feeding->evidence->pin.fleet, key, NULL) : 0;
     if (!key)
-        refuse(answer, permission_text(PERMISSION_UNKNOWN));
+        refuse(feeding, permission_text(PERMISSION_UNKNOWN));
     else if (outcome != 0)
-        refuse(answer, envelope_outcome_text(outcome));
+        refuse(feeding, envelope_outcome_text(outcome));
     return key && outcome == 0;
 }
 
-static bool is_permitted(const struct evidence *evidence, const struct envelope *envelope,
-                         const struct permission_request *request, struct evidence_answer *answer)
+// By a key of the authority log. False: refused.
+static bool verify(struct feeding *feeding)
 {
-    enum permission permission = permission_judge(&evidence->authority, &envelope->signer, request);
+    return is_signed_by(feeding,
+                        authority_log_find_key(&feeding->evidence->authority, &feeding->envelope.signer));
+}
+
+// The record of the request is the one that is fed. False: refused.
+static bool is_permitted(struct feeding *feeding, struct permission_request request)
+{
+    request.record = &feeding->answer.record;
+    enum permission permission =
+        permission_judge(&feeding->evidence->authority, &feeding->envelope.signer, &request);
     if (!permission_is_accepted(permission))
-        refuse(answer, permission_text(permission));
+        refuse(feeding, permission_text(permission));
     return permission_is_accepted(permission);
 }
 
-static int finish(struct evidence_answer *answer, int outcome)
+static int raised(struct feeding *feeding, int outcome)
 {
-    if (outcome < 0)
-        return refuse_disk(answer, outcome);
-    if (outcome == FLOORS_FULL)
-        refuse(answer, "the runner keeps no more names or pauses");
-    return 0;
-}
-
-static int raise_definition(struct evidence *evidence, const struct envelope *envelope,
-                            const struct definition *definition, struct evidence_answer *answer)
-{
-    const struct permission_request request = {.record = &answer->record,
-                                               .action = SCOPE_DEFINE,
-                                               .namespace_name = definition->namespace_name,
-                                               .user = definition->user,
-                                               .stamp = definition->stamp,
-                                               .authority_number = definition->authority_number};
-    if (!is_permitted(evidence, envelope, &request, answer))
-        return 0;
-    const struct floors_signed by = {answer->record, envelope->signer};
-    int outcome = floors_define(&evidence->floors, definition, &by);
-    if (outcome >= 0)
-        definition_cache_add(&evidence->definitions, &answer->record, envelope);
-    return finish(answer, outcome);
+    return outcome == FLOORS_FULL ? refuse(feeding, "the runner keeps no more names or pauses")
+                                  : MIN_OF(outcome, 0);
 }
 
 // The definition in force is believed by its id: that is the hash of what was signed and checked before.
-static int feed_definition(struct evidence *evidence, const struct envelope *envelope,
-                           struct evidence_answer *answer)
+static int feed_definition(struct feeding *feeding, const struct floors_signed *by)
 {
+    struct evidence *evidence = feeding->evidence;
     struct definition definition;
-    struct arena arena = {0};
-    bool known = floors_has_definition(&evidence->floors, &answer->record);
-    int r = 0;
-    if (!known && !verify(evidence, envelope, answer))
+    bool known = floors_has_definition(&evidence->floors, &by->id);
+    if (!known && !verify(feeding))
         return 0;
-    arena_allow(&arena, envelope->body.size);
-    if (definition_decode(envelope->body, &arena, &definition) != 0)
-        refuse(answer, "the definition is malformed");
-    else if (known)
-        definition_cache_add(&evidence->definitions, &answer->record, envelope);
-    else
-        r = raise_definition(evidence, envelope, &definition, answer);
-    arena_deinit(&arena);
-    return r;
+    if (definition_decode(feeding->envelope.body, &feeding->arena, &definition) != 0)
+        return refuse(feeding, "the definition is malformed");
+    const struct permission_request request = {.action = SCOPE_DEFINE,
+                                               .namespace_name = definition.namespace_name,
+                                               .user = definition.user,
+                                               .stamp = definition.stamp,
+                                               .authority_number = definition.authority_number};
+    if (!known && !is_permitted(feeding, request))
+        return 0;
+    int outcome = known ? 0 : floors_define(&evidence->floors, &definition, by);
+    if (outcome >= 0)
+        definition_cache_add(&evidence->definitions, &by->id, &feeding->envelope);
+    return raised(feeding, outcome);
 }
 
-static int raise_pause(struct evidence *evidence, const struct envelope *envelope, const struct pause *pause,
-                       struct evidence_answer *answer)
-{
-    const struct permission_request request = {.record = &answer->record,
-                                               .action = SCOPE_PAUSE,
-                                               .namespace_name = pause->namespace_name,
-                                               .stamp = pause->stamp,
-                                               .authority_number = pause->authority_number};
-    if (!is_permitted(evidence, envelope, &request, answer))
-        return 0;
-    const struct floors_signed by = {answer->record, envelope->signer};
-    return finish(answer, floors_pause(&evidence->floors, pause, &by));
-}
-
-static int feed_pause(struct evidence *evidence, const struct envelope *envelope,
-                      struct evidence_answer *answer)
+static int feed_pause(struct feeding *feeding, const struct floors_signed *by)
 {
     struct pause pause;
-    struct arena arena = {0};
-    int r = 0;
-    if (!verify(evidence, envelope, answer))
+    if (pause_decode(feeding->envelope.body, &feeding->arena, &pause) != 0)
+        return refuse(feeding, "the pause is malformed");
+    const struct permission_request request = {.action = SCOPE_PAUSE,
+                                               .namespace_name = pause.namespace_name,
+                                               .stamp = pause.stamp,
+                                               .authority_number = pause.authority_number};
+    if (!is_permitted(feeding, request))
         return 0;
-    arena_allow(&arena, envelope->body.size);
-    if (pause_decode(envelope->body, &arena, &pause) != 0)
-        refuse(answer, "the pause is malformed");
-    else
-        r = raise_pause(evidence, envelope, &pause, answer);
-    arena_deinit(&arena);
-    return r;
+    return raised(feeding, floors_pause(&feeding->evidence->floors, &pause, by));
 }
 
-static int feed_delete(struct evidence *evidence, const struct envelope *envelope,
-                       struct evidence_answer *answer)
+static int feed_delete(struct feeding *feeding, const struct floors_signed *by)
 {
     struct removal removal;
-    struct arena arena = {0};
-    if (!verify(evidence, envelope, answer))
-        return 0;
-    arena_allow(&arena, envelope->body.size);
-    int malformed = removal_decode(envelope->body, &arena, &removal);
-    arena_deinit(&arena); // nothing in it points there
-    if (malformed) {
-        refuse(answer, "the delete is malformed");
-        return 0;
-    }
-    const struct permission_request request = {.record = &answer->record,
-                                               .action = SCOPE_DEFINE,
+    if (removal_decode(feeding->envelope.body, &feeding->arena, &removal) != 0)
+        return refuse(feeding, "the delete is malformed");
+    const struct permission_request request = {.action = SCOPE_DEFINE,
                                                .namespace_name = removal.namespace_name,
                                                .stamp = removal.stamp,
                                                .authority_number = removal.authority_number};
-    if (!is_permitted(evidence, envelope, &request, answer))
+    if (!is_permitted(feeding, request))
         return 0;
-    const struct floors_signed by = {answer->record, envelope->signer};
-    return finish(answer, floors_delete(&evidence->floors, &removal, &by));
+    return raised(feeding, floors_delete(&feeding->evidence->floors, &removal, by));
 }
 
 static bool is_target(const struct evidence *evidence, const struct order *order)
@@ -236,129 +189,85 @@ static bool is_target(const struct evidence *evidence, const struct order *order
     return order->target_count == 0;
 }
 
-static void keep_order(struct evidence *evidence, const struct envelope *envelope, const struct order *order,
-                       struct evidence_answer *answer)
+static int feed_order(struct feeding *feeding, const struct floors_signed *by)
 {
-    const struct permission_request request = {.record = &answer->record,
-                                               .action = SCOPE_TRIGGER,
-                                               .namespace_name = order->namespace_name,
-                                               .stamp = order->stamp,
-                                               .authority_number = order->authority_number};
-    struct orders_item item = {.id = answer->record,
-                               .signer = envelope->signer,
-                               .life = order->life,
-                               .is_for_me = is_target(evidence, order),
-                               .not_before_ms = order->not_before_ms,
-                               .not_after_ms = order->not_after_ms,
-                               .from_ms = order->from_ms,
-                               .until_ms = order->until_ms,
-                               .stamp = order->stamp,
-                               .authority_number = order->authority_number};
-    if (!is_permitted(evidence, envelope, &request, answer) || order->action != ORDER_RUN)
-        return;
-    memcpy(item.namespace_name, order->namespace_name, sizeof item.namespace_name);
-    memcpy(item.name, order->name, sizeof item.name);
-    orders_add(&evidence->orders, &item);
-}
-
-static int feed_order(struct evidence *evidence, const struct envelope *envelope,
-                      struct evidence_answer *answer)
-{
-    struct order order;
-    struct arena arena = {0};
-    if (!verify(evidence, envelope, answer))
-        return 0;
-    arena_allow(&arena, envelope->body.size);
-    if (order_decode(envelope->body, &arena, &order) != 0)
-        refuse(answer, "the order is malformed");
-    else
-        keep_order(evidence, envelope, &order, answer);
-    arena_deinit(&arena);
-    return 0;
-}
-
-static int keep_event(struct evidence *evidence, const struct envelope *envelope, bool is_of_node,
-                      struct evidence_answer *answer)
-{
-    struct arena arena = {0};
-    struct events_item item = {.id = answer->record, .signer = envelope->signer, .is_of_node = is_of_node};
-    arena_allow(&arena, envelope->body.size);
-    if (event_record_decode(envelope->body, &arena, &item.event) != 0)
-        refuse(answer, "the event is malformed");
-    else
-        events_add(&evidence->events, &item);
-    arena_deinit(&arena);
+    struct orders_item item = {.id = by->id, .signer = by->signer};
+    if (order_decode(feeding->envelope.body, &feeding->arena, &item.order) != 0)
+        return refuse(feeding, "the order is malformed");
+    const struct permission_request request = {.action = SCOPE_TRIGGER,
+                                               .namespace_name = item.order.namespace_name,
+                                               .stamp = item.order.stamp,
+                                               .authority_number = item.order.authority_number};
+    item.is_for_me = is_target(feeding->evidence, &item.order);
+    item.order.targets = NULL;
+    item.order.target_count = 0;
+    if (is_permitted(feeding, request) && item.order.action == ORDER_RUN)
+        orders_add(&feeding->evidence->orders, &item);
     return 0;
 }
 
 // Whether its signer may trigger anything is judged when something starts because of it.
-static int feed_event(struct evidence *evidence, const struct envelope *envelope,
-                      struct evidence_answer *answer)
+static int feed_event(struct feeding *feeding, const struct floors_signed *by)
 {
-    bool is_of_operator = authority_log_find_operator(&evidence->authority, &envelope->signer) != NULL;
-    const struct directory_node *node = is_of_operator ? NULL : evidence_node(evidence, &envelope->signer);
-    const struct public_key *key = find_key(evidence, &envelope->signer);
-    if (!key || (!is_of_operator && !node)) {
-        refuse(answer, permission_text(PERMISSION_UNKNOWN));
+    struct evidence *evidence = feeding->evidence;
+    bool is_of_operator = authority_log_find_operator(&evidence->authority, &by->signer) != NULL;
+    bool is_of_node = !is_of_operator && evidence_node(evidence, &by->signer);
+    struct events_item item = {.id = by->id, .signer = by->signer, .is_of_node = is_of_node};
+    if (!is_signed_by(feeding, is_of_operator || is_of_node ? find_key(evidence, &by->signer) : NULL))
         return 0;
-    }
-    int outcome = envelope_verify(envelope, &evidence->pin.fleet, key, NULL);
-    if (outcome != 0) {
-        refuse(answer, envelope_outcome_text(outcome));
-        return 0;
-    }
-    return keep_event(evidence, envelope, node != NULL, answer);
-}
-
-// Part of the feed, but nothing in this build starts because of it.
-static int feed_nothing(struct evidence *evidence, const struct envelope *envelope,
-                        struct evidence_answer *answer)
-{
-    (void)evidence;
-    (void)envelope;
-    (void)answer;
+    if (event_record_decode(feeding->envelope.body, &feeding->arena, &item.event) != 0)
+        return refuse(feeding, "the event is malformed");
+    events_add(&evidence->events, &item);
     return 0;
 }
 
-typedef int feeder(struct evidence *evidence, const struct envelope *envelope,
-                   struct evidence_answer *answer);
-static const struct {
-    uint8_t kind;
-    feeder *feed;
-} FEEDERS[] = {
-    {ENVELOPE_GENESIS, feed_nothing},
-    {ENVELOPE_AUTHORITY, feed_authority},
-    {ENVELOPE_INVITE, feed_node},
-    {ENVELOPE_ADMISSION, feed_node},
-    {ENVELOPE_KEYS, feed_node},
-    {ENVELOPE_NODE, feed_node},
-    {ENVELOPE_DEFINITION, feed_definition},
-    {ENVELOPE_PAUSE, feed_pause},
-    {ENVELOPE_DELETE, feed_delete},
-    {ENVELOPE_ORDER, feed_order},
-    {ENVELOPE_GRANT, feed_nothing},
-    {ENVELOPE_RESULT, feed_nothing},
-    {ENVELOPE_EVENT, feed_event},
-};
+// 0 or -errno.
+static int feed(struct feeding *feeding)
+{
+    const struct envelope *envelope = &feeding->envelope;
+    const struct public_key *key = find_key(feeding->evidence, &envelope->signer);
+    if (key)
+        feeding->answer.record = envelope_id(envelope, &feeding->evidence->pin.fleet, key).hash;
+    const struct floors_signed by = {feeding->answer.record, envelope->signer};
+    arena_allow(&feeding->arena, envelope->body.size);
+    switch (envelope->kind) {
+    case ENVELOPE_AUTHORITY:
+        return feed_authority(feeding);
+    case ENVELOPE_INVITE:
+    case ENVELOPE_ADMISSION:
+    case ENVELOPE_KEYS:
+    case ENVELOPE_NODE:
+        return feed_node(feeding);
+    case ENVELOPE_DEFINITION:
+        return feed_definition(feeding, &by);
+    case ENVELOPE_PAUSE:
+        return verify(feeding) ? feed_pause(feeding, &by) : 0;
+    case ENVELOPE_DELETE:
+        return verify(feeding) ? feed_delete(feeding, &by) : 0;
+    case ENVELOPE_ORDER:
+        return verify(feeding) ? feed_order(feeding, &by) : 0;
+    case ENVELOPE_EVENT:
+        return feed_event(feeding, &by);
+    case ENVELOPE_GENESIS:
+    case ENVELOPE_GRANT:
+    case ENVELOPE_RESULT:
+        return 0; // part of the feed, but nothing in this build starts because of it
+    default:
+        feeding->answer.record = (struct hash){0}; // it has no id here
+        return refuse(feeding, "records of its kind are not for the runner");
+    }
+}
 
 int evidence_feed(struct evidence *evidence, struct bytes bytes, struct evidence_answer *ret_answer)
 {
-    struct evidence_answer answer = {.ok = true};
-    struct envelope envelope;
-    int r = 0, malformed = envelope_parse(bytes, &envelope);
-    feeder *feed = NULL;
-    for (size_t i = 0; !malformed && i < COUNT_OF(FEEDERS); i++)
-        if (FEEDERS[i].kind == envelope.kind)
-            feed = FEEDERS[i].feed;
-    const struct public_key *key = feed ? find_key(evidence, &envelope.signer) : NULL;
-    if (key)
-        answer.record = envelope_id(&envelope, &evidence->pin.fleet, key).hash;
-    if (malformed)
-        refuse(&answer, envelope_outcome_text(malformed));
-    else if (!feed)
-        refuse(&answer, "records of its kind are not for the runner");
-    else
-        r = feed(evidence, &envelope, &answer);
-    *ret_answer = answer;
+    struct feeding feeding = {.evidence = evidence, .answer.ok = true};
+    int malformed = envelope_parse(bytes, &feeding.envelope);
+    int r = malformed ? refuse(&feeding, envelope_outcome_text(malformed)) : feed(&feeding);
+    if (r != 0) {
+        feeding.answer.ok = false;
+        reason_set(&feeding.answer.reason, "cannot be written: %s", strerror(-r));
+    }
+    arena_deinit(&feeding.arena);
+    *ret_answer = feeding.answer;
     return r;
 }

@@ -101,6 +101,13 @@ static struct floor *get(struct floors *floors, const uint8_t job[16])
     return floor;
 }
 
+static struct floor *get_named(struct floors *floors, const char *namespace_name, const char *name)
+{
+    uint8_t job[16];
+    hash_name(namespace_name, name, job);
+    return get(floors, job);
+}
+
 const struct floor *floors_find(const struct floors *floors, const char *namespace_name, const char *name)
 {
     uint8_t job[16];
@@ -145,30 +152,44 @@ bool floor_is_paused(const struct floor *floor, int64_t wall_ms)
     return false;
 }
 
-static void add_pause(struct floor *floor, const struct floors_pause *pause)
+static bool is_void(const struct authority_log *log, const struct floors_signed *by)
 {
-    *APPEND(floor->pauses, floor->pause_count, floor->pause_capacity) = *pause;
+    return permission_is_void(log, &by->signer, &by->id);
 }
 
-static void add_lift(struct floor *floor, const struct floors_lift *lift)
+struct sieve { // which pauses and lifts are dropped; zero: none by that
+    uint64_t before_life;
+    const struct hash *pause;        // this one, and what lifts it
+    const struct authority_log *log; // those that it makes void
+};
+
+static bool is_dropped(const struct sieve *sieve, uint64_t life, const struct hash *pause,
+                       const struct floors_signed *by)
 {
-    *APPEND(floor->lifts, floor->lift_count, floor->lift_capacity) = *lift;
+    return life < sieve->before_life || (sieve->pause && hash_equal(pause, sieve->pause)) ||
+           (sieve->log && is_void(sieve->log, by));
+}
+
+// True: some were.
+static bool drop(struct floor *floor, struct sieve sieve)
+{
+    size_t pauses = 0, lifts = 0;
+    for (size_t i = 0; i < floor->pause_count; i++)
+        if (!is_dropped(&sieve, floor->pauses[i].life, &floor->pauses[i].by.id, &floor->pauses[i].by))
+            floor->pauses[pauses++] = floor->pauses[i];
+    for (size_t i = 0; i < floor->lift_count; i++)
+        if (!is_dropped(&sieve, floor->lifts[i].life, &floor->lifts[i].pause, &floor->lifts[i].by))
+            floor->lifts[lifts++] = floor->lifts[i];
+    bool changed = pauses < floor->pause_count || lifts < floor->lift_count;
+    floor->pause_count = pauses;
+    floor->lift_count = lifts;
+    return changed;
 }
 
 // Pauses and resumes of lives that are over say nothing any more.
 static void drop_old_lives(struct floor *floor)
 {
-    uint64_t life = floor_life(floor);
-    size_t kept = 0;
-    for (size_t i = 0; i < floor->pause_count; i++)
-        if (floor->pauses[i].life >= life)
-            floor->pauses[kept++] = floor->pauses[i];
-    floor->pause_count = kept;
-    kept = 0;
-    for (size_t i = 0; i < floor->lift_count; i++)
-        if (floor->lifts[i].life >= life)
-            floor->lifts[kept++] = floor->lifts[i];
-    floor->lift_count = kept;
+    drop(floor, (struct sieve){.before_life = floor_life(floor)});
 }
 
 static const struct floors_lift *oldest_lift(const struct floor *floor)
@@ -189,16 +210,7 @@ static bool make_room(struct floor *floor)
         if (!oldest)
             return false;
         const struct hash pause = oldest->pause;
-        size_t kept = 0;
-        for (size_t i = 0; i < floor->pause_count; i++)
-            if (!hash_equal(&floor->pauses[i].by.id, &pause))
-                floor->pauses[kept++] = floor->pauses[i];
-        floor->pause_count = kept;
-        kept = 0;
-        for (size_t i = 0; i < floor->lift_count; i++)
-            if (!hash_equal(&floor->lifts[i].pause, &pause))
-                floor->lifts[kept++] = floor->lifts[i];
-        floor->lift_count = kept;
+        drop(floor, (struct sieve){.pause = &pause});
     }
     return true;
 }
@@ -250,7 +262,7 @@ static void decode_pauses(struct reader *reader, struct floor *floor)
         read_signed(reader, &pause.by);
         pause.life = reader_u64(reader);
         pause.until_ms = (int64_t)reader_u64(reader);
-        add_pause(floor, &pause);
+        *APPEND(floor->pauses, floor->pause_count, floor->pause_capacity) = pause;
     }
     count = reader_u16(reader);
     for (size_t i = 0; i < count && !reader->failed; i++) {
@@ -259,7 +271,7 @@ static void decode_pauses(struct reader *reader, struct floor *floor)
         lift.life = reader_u64(reader);
         lift.stamp = reader_u64(reader);
         read_signed(reader, &lift.by);
-        add_lift(floor, &lift);
+        *APPEND(floor->lifts, floor->lift_count, floor->lift_capacity) = lift;
     }
 }
 
@@ -362,11 +374,9 @@ static int compare(const struct floors_definition *a, const struct floors_defini
 
 int floors_define(struct floors *floors, const struct definition *definition, const struct floors_signed *by)
 {
-    uint8_t job[16];
     const struct floors_definition candidate = {
         .life = definition->life, .version = definition->version, .stamp = definition->stamp, .by = *by};
-    hash_name(definition->namespace_name, definition->name, job);
-    struct floor *floor = get(floors, job);
+    struct floor *floor = get_named(floors, definition->namespace_name, definition->name);
     if (!floor)
         return FLOORS_FULL;
     int order = compare(&candidate, &floor->definition);
@@ -381,9 +391,7 @@ int floors_define(struct floors *floors, const struct definition *definition, co
 
 int floors_delete(struct floors *floors, const struct removal *removal, const struct floors_signed *by)
 {
-    uint8_t job[16];
-    hash_name(removal->namespace_name, removal->name, job);
-    struct floor *floor = get(floors, job);
+    struct floor *floor = get_named(floors, removal->namespace_name, removal->name);
     if (!floor)
         return FLOORS_FULL;
     if (removal->life <= floor->deleted.life)
@@ -393,21 +401,15 @@ int floors_delete(struct floors *floors, const struct removal *removal, const st
     return append(&floors->log, floor);
 }
 
-static bool has_pause(const struct floor *floor, const struct hash *id)
-{
-    for (size_t i = 0; i < floor->pause_count; i++)
-        if (hash_equal(&floor->pauses[i].by.id, id))
-            return true;
-    return false;
-}
-
 static int note_pause(struct floor *floor, const struct pause *pause, const struct floors_signed *by)
 {
-    if (has_pause(floor, &by->id))
-        return FLOORS_KNOWN;
+    for (size_t i = 0; i < floor->pause_count; i++)
+        if (hash_equal(&floor->pauses[i].by.id, &by->id))
+            return FLOORS_KNOWN;
     if (!make_room(floor))
         return FLOORS_FULL;
-    add_pause(floor, &(struct floors_pause){*by, pause->life, pause->until_ms});
+    *APPEND(floor->pauses, floor->pause_count, floor->pause_capacity) =
+        (struct floors_pause){*by, pause->life, pause->until_ms};
     return 0;
 }
 
@@ -424,7 +426,7 @@ static int note_lifts(struct floor *floor, const struct pause *resume, const str
             continue;
         if (!make_room(floor))
             return FLOORS_FULL;
-        add_lift(floor, &lift);
+        *APPEND(floor->lifts, floor->lift_count, floor->lift_capacity) = lift;
         outcome = 0;
     }
     return outcome;
@@ -432,9 +434,7 @@ static int note_lifts(struct floor *floor, const struct pause *resume, const str
 
 int floors_pause(struct floors *floors, const struct pause *pause, const struct floors_signed *by)
 {
-    uint8_t job[16];
-    hash_name(pause->namespace_name, pause->name, job);
-    struct floor *floor = get(floors, job);
+    struct floor *floor = get_named(floors, pause->namespace_name, pause->name);
     if (!floor)
         return FLOORS_FULL;
     if (pause->life < floor_life(floor))
@@ -445,29 +445,9 @@ int floors_pause(struct floors *floors, const struct pause *pause, const struct 
 
 // --- lowering, by revocation only --------------------------------------------
 
-static bool is_void(const struct authority_log *log, const struct floors_signed *by)
-{
-    return permission_is_void(log, &by->signer, &by->id);
-}
-
-static bool recheck_pauses(struct floor *floor, const struct authority_log *log)
-{
-    size_t pauses = 0, lifts = 0;
-    for (size_t i = 0; i < floor->pause_count; i++)
-        if (!is_void(log, &floor->pauses[i].by))
-            floor->pauses[pauses++] = floor->pauses[i];
-    for (size_t i = 0; i < floor->lift_count; i++)
-        if (!is_void(log, &floor->lifts[i].by))
-            floor->lifts[lifts++] = floor->lifts[i];
-    bool changed = pauses < floor->pause_count || lifts < floor->lift_count;
-    floor->pause_count = pauses;
-    floor->lift_count = lifts;
-    return changed;
-}
-
 static bool recheck(struct floors *floors, struct floor *floor, const struct authority_log *log)
 {
-    bool changed = recheck_pauses(floor, log);
+    bool changed = drop(floor, (struct sieve){.log = log});
     if (floor->definition.life && is_void(log, &floor->definition.by)) {
         set_definition(floors, floor, &(struct floors_definition){0});
         changed = true;

@@ -20,7 +20,7 @@ static struct orders_item *first_to_end(struct orders *orders)
 {
     struct orders_item *first = &orders->items[0];
     for (size_t i = 1; i < orders->count; i++)
-        if (orders->items[i].not_after_ms < first->not_after_ms)
+        if (orders->items[i].order.not_after_ms < first->order.not_after_ms)
             first = &orders->items[i];
     return first;
 }
@@ -29,9 +29,8 @@ void orders_add(struct orders *orders, const struct orders_item *item)
 {
     if (orders_find(orders, &item->id))
         return;
-    if (orders->count >= ORDERS_COUNT_MAX) {
+    if (orders->count >= ORDERS_COUNT_MAX)
         *first_to_end(orders) = *item;
-        return;
-    }
-    *APPEND(orders->items, orders->count, orders->capacity) = *item;
+    else
+        *APPEND(orders->items, orders->count, orders->capacity) = *item;
 }

@@ -12,14 +12,8 @@ enum { ORDERS_COUNT_MAX = 4096 };
 struct orders_item {
     struct hash id;
     struct node_id signer;
-    char namespace_name[NAME_ROOM];
-    char name[NAME_ROOM];
-    uint64_t life;
-    bool is_for_me; // no targets, or we are one
-    int64_t not_before_ms, not_after_ms;
-    int64_t from_ms, until_ms; // due times it makes anew; 0: none
-    uint64_t stamp;
-    uint64_t authority_number;
+    struct order order; // without its targets
+    bool is_for_me;     // it had none, or we are one
 };
 
 struct orders {

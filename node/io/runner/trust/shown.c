@@ -17,17 +17,12 @@ void shown_deinit(struct shown *shown)
     *shown = (struct shown){0};
 }
 
-static struct shown_item *find(const struct shown *shown, const struct hash *cause)
+struct shown_item *shown_find(const struct shown *shown, const struct hash *cause)
 {
     for (size_t i = shown->count; i > 0; i--)
         if (hash_equal(&shown->items[i - 1].cause, cause))
             return &shown->items[i - 1];
     return NULL;
-}
-
-const struct shown_item *shown_find(const struct shown *shown, const struct hash *cause)
-{
-    return find(shown, cause);
 }
 
 static struct shown_item *add(struct shown *shown, const struct hash *cause)
@@ -36,14 +31,13 @@ static struct shown_item *add(struct shown *shown, const struct hash *cause)
         item_deinit(&shown->items[0]);
         memmove(shown->items, shown->items + 1, --shown->count * sizeof *shown->items);
     }
-    GROW(shown->items, shown->count + 1, shown->capacity);
-    shown->items[shown->count] = (struct shown_item){.cause = *cause};
-    return &shown->items[shown->count++];
+    *APPEND(shown->items, shown->count, shown->capacity) = (struct shown_item){.cause = *cause};
+    return &shown->items[shown->count - 1];
 }
 
 void shown_put(struct shown *shown, const struct hash *cause, uint8_t place, const struct shown_end *end)
 {
-    struct shown_item *item = find(shown, cause);
+    struct shown_item *item = shown_find(shown, cause);
     if (!item)
         item = add(shown, cause);
     assert(place < LIMIT_UPSTREAM_COUNT_MAX);

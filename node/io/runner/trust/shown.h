@@ -2,7 +2,7 @@
 // due.
 //
 // Verified (evidence_show), in memory, by the cause they are said to make; whether they do make it is looked
-// at when something is to be started by it (check_upstream.c). What is not here is asked for again.
+// at when something is to be started by it (check_happening.c). What is not here is asked for again.
 #ifndef NODE_IO_RUNNER_TRUST_SHOWN_H
 #define NODE_IO_RUNNER_TRUST_SHOWN_H
 
@@ -27,8 +27,8 @@ struct shown {
     size_t count, capacity;
 };
 
-void shown_deinit(struct shown *shown); // safe on a zeroed one
-const struct shown_item *shown_find(const struct shown *shown, const struct hash *cause); // NULL: not here
+void shown_deinit(struct shown *shown);                                             // safe on a zeroed one
+struct shown_item *shown_find(const struct shown *shown, const struct hash *cause); // NULL: not here
 void shown_put(struct shown *shown, const struct hash *cause, uint8_t place, const struct shown_end *end);
 
 #endif
