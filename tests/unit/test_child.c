@@ -21,7 +21,6 @@
 
 #include <cmocka.h>
 
-#include "node/io/runner/sandbox/listener.h"
 #include "node/io/runner/service.h"
 #include "tests/unit/support_dir.h"
 
@@ -41,7 +40,7 @@ static int set_up(void **state)
     snprintf(path, sizeof path, "%s/node", world->top);
     if (agent_dir_create(&world->dir, path) != 0)
         return 1;
-    world->control = listener_open(world->dir.directory);
+    world->control = agent_dir_listen(&world->dir);
     return world->control < 0;
 }
 
@@ -233,7 +232,7 @@ static void asked_to_stop_it_is_not_started_again(void **state)
 static void a_control_socket_left_by_a_crash_is_replaced(void **state)
 {
     struct world *world = *state;
-    int again = listener_open(world->dir.directory);
+    int again = agent_dir_listen(&world->dir);
     struct stat status;
     assert_true(again >= 0);
     assert_int_equal(fstatat(world->dir.directory, "control", &status, AT_SYMLINK_NOFOLLOW), 0);
@@ -248,7 +247,7 @@ static void a_deep_directory_has_a_control_socket_too(void **state)
     snprintf(path, sizeof path, "%s/%0200d", world->top, 0);
     struct agent_dir deep;
     assert_int_equal(agent_dir_create(&deep, path), 0);
-    int control = listener_open(deep.directory);
+    int control = agent_dir_listen(&deep);
     assert_true(control >= 0);
     close(control);
     agent_dir_close(&deep);

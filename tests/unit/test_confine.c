@@ -28,7 +28,6 @@
 
 #include <cmocka.h>
 
-#include "node/io/runner/sandbox/confine_filter.h"
 #include "tests/unit/support_dir.h"
 
 struct world {

@@ -18,7 +18,6 @@
 #include "node/io/runner/exec/descendants.h"
 #include "node/io/runner/exec/spawn.h"
 #include "node/io/runner/runner_state.h"
-#include "node/io/runner/sandbox/listener.h"
 #include "node/io/runner/service.h"
 #include "node/io/store/ballast.h"
 
@@ -111,7 +110,7 @@ static int open_all(struct runner *runner)
     status = open_state(runner);
     if (status != 0)
         return status;
-    runner->control = listener_open(runner->dir.directory);
+    runner->control = agent_dir_listen(&runner->dir);
     if (runner->control < 0)
         return fail("DIR/control", strerror(-runner->control));
     return 0;

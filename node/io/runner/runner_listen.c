@@ -84,7 +84,8 @@ static void try_parked(struct runner *runner, const struct evidence_answer *answ
     }
 }
 
-void runner_settle_feed(struct runner *runner)
+// Makes durable what was fed, answers for it, and tries parked starts again.
+static void settle_feed(struct runner *runner)
 {
     if (evidence_is_unsynced(&runner->evidence)) {
         int r = evidence_sync(&runner->evidence);
@@ -107,19 +108,19 @@ void runner_settle_feed(struct runner *runner)
 
 static void record(struct runner *runner, const struct frame *frame)
 {
-    GROW(runner->answers, runner->answer_count + 1, runner->answer_capacity);
-    (void)evidence_feed(&runner->evidence, frame->data, &runner->answers[runner->answer_count++]);
+    (void)evidence_feed(&runner->evidence, frame->data,
+                        APPEND(runner->answers, runner->answer_count, runner->answer_capacity));
 }
 
 static void show(struct runner *runner, const struct frame *frame)
 {
-    GROW(runner->answers, runner->answer_count + 1, runner->answer_capacity);
-    evidence_show(&runner->evidence, frame, &runner->answers[runner->answer_count++]);
+    evidence_show(&runner->evidence, frame,
+                  APPEND(runner->answers, runner->answer_count, runner->answer_capacity));
 }
 
 static void start(struct runner *runner, const struct frame *frame)
 {
-    runner_settle_feed(runner); // what it rests on is on the disk before it is used
+    settle_feed(runner); // what it rests on is on the disk before it is used
     try_start(runner, &frame->start);
 }
 
@@ -226,12 +227,11 @@ void runner_listen(struct runner *runner)
         } else if (!handle) {
             for (size_t i = 0; outcome == 0 && i < delivery.descriptor_count; i++)
                 close(delivery.descriptors[i]);
-            runner->malformed++;
             child_end(&runner->child, "it sent a malformed frame");
         } else {
             child_heard(&runner->child, clock_now_ms());
             handle(runner, &delivery.frame);
         }
     }
-    runner_settle_feed(runner);
+    settle_feed(runner);
 }

@@ -67,9 +67,8 @@ struct runner {
     uint64_t swept_ms;      // when it was last looked at what ended runs left behind
     uint64_t swept_told_ms;
     bool wants_sweep;
-    uint64_t malformed; // frames, of all network processes so far
-    bool has_given_up;  // and said so: its journal cannot be written
-    bool is_ready;      // said so to the service manager
+    bool has_given_up; // and said so: its journal cannot be written
+    bool is_ready;     // said so to the service manager
     bool is_stopping;
     uint64_t stop_at_ms; // when patience ends
     int exit_status;
@@ -91,8 +90,6 @@ void runner_tell_again(struct runner *runner, uint64_t now_ms);
 void runner_listen(struct runner *runner);
 // What the rules look at now.
 struct check_world runner_world(struct runner *runner);
-// Makes durable what was fed, answers for it, and tries parked starts again.
-void runner_settle_feed(struct runner *runner);
 // Were we away since this was last asked? Then starts are refused until a RESUME. Returns the time it
 // judged by, so that what follows can be measured without a hole.
 uint64_t runner_check_gap(struct runner *runner);

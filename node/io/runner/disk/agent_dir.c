@@ -9,7 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 static const char NETWORK_USER[] = "katydid";
@@ -19,6 +21,7 @@ static const char LEAVING_FILE[] = "leaving";
 enum {
     MODE_DIR = 0711,
     MODE_PRIVATE = 0700,
+    BACKLOG = 64,
 };
 
 PRINTF_LIKE(3, 4)
@@ -59,6 +62,15 @@ void agent_dir_close(struct agent_dir *dir)
     dir->path = NULL;
 }
 
+static int make_mark(int directory, const char *name)
+{
+    int file = openat(directory, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (file < 0)
+        return -errno;
+    close(file);
+    return 0;
+}
+
 static char *leaving_path(const char *path)
 {
     char *text = NULL;
@@ -70,13 +82,9 @@ static char *leaving_path(const char *path)
 int agent_dir_ask_to_leave(const char *path)
 {
     char *text = leaving_path(path);
-    int file = open(text, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-    int error = errno;
+    int r = make_mark(AT_FDCWD, text);
     free(text);
-    if (file < 0)
-        return -error;
-    close(file);
-    return 0;
+    return r;
 }
 
 void agent_dir_take_back_leave(const char *path)
@@ -94,11 +102,8 @@ bool agent_dir_is_asked_to_leave(const struct agent_dir *dir)
 
 int agent_dir_mark_left(const struct agent_dir *dir)
 {
-    int file = openat(dir->runner, LEFT_FILE, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-    if (file < 0)
-        return -errno;
-    close(file);
-    return fsync(dir->runner) ? -errno : 0;
+    int r = make_mark(dir->runner, LEFT_FILE);
+    return r == 0 && fsync(dir->runner) ? -errno : r;
 }
 
 bool agent_dir_has_left(const struct agent_dir *dir)
@@ -326,5 +331,32 @@ int agent_dir_open(struct agent_dir *dir, const char *path)
         r = open_net(dir);
     if (r == 0)
         r = take_lock(dir);
+    return r;
+}
+
+// Through /proc, because the name of a socket may be 107 bytes long and DIR may be deeper than that.
+static int bind_below(int fd, int directory)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/control", directory);
+    mode_t before = umask(0177);
+    int r = bind(fd, (const struct sockaddr *)&address, sizeof address) == 0 ? 0 : -errno;
+    umask(before);
+    return r;
+}
+
+int agent_dir_listen(const struct agent_dir *dir)
+{
+    if (unlinkat(dir->directory, "control", 0) != 0 && errno != ENOENT)
+        return -errno;
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0)
+        return -errno;
+    int r = bind_below(fd, dir->directory);
+    if (r == 0 && listen(fd, BACKLOG) != 0)
+        r = -errno;
+    if (r == 0)
+        return fd;
+    close(fd);
     return r;
 }

@@ -44,6 +44,11 @@ int agent_dir_open(struct agent_dir *dir, const char *path) WARN_UNUSED;
 // Lets go of the lock. Safe after a failed create or open, not on memory never passed to one.
 void agent_dir_close(struct agent_dir *dir);
 
+// Makes DIR/control; what lies there is left from before, for we hold the lock. It listens before a network
+// process does and while one is restarted, so a client waits instead of failing; that process may not make
+// such sockets. A descriptor or -errno.
+int agent_dir_listen(const struct agent_dir *dir) WARN_UNUSED;
+
 // A person who wants this node to leave its fleet notes it where the network process cannot write, in
 // runner/leaving; without that its word that the node has left counts for nothing. 0 or -errno.
 int agent_dir_ask_to_leave(const char *path) WARN_UNUSED;

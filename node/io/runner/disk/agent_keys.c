@@ -8,6 +8,7 @@
 #include "node/io/runner/disk/checked_file.h"
 
 static const char TAG[] = "katydid-keys-1\n";
+_Static_assert(sizeof(struct agent_keys) == HASH_SIZE + 32 + 32, "the file holds its fields as they lie");
 
 void agent_keys_generate(struct agent_keys *ret_keys)
 {
@@ -48,34 +49,20 @@ int agent_keys_save(int net_directory, uid_t user, gid_t group, const struct age
 {
     struct checked_file file = {
         .directory = net_directory, .name = "keys", .tag = TAG, .user = user, .group = group};
-    uint8_t payload[sizeof keys->fleet.hash.b + sizeof keys->signing_seed + sizeof keys->datagram_secret];
-    memcpy(payload, keys->fleet.hash.b, HASH_SIZE);
-    memcpy(payload + HASH_SIZE, keys->signing_seed, sizeof keys->signing_seed);
-    memcpy(payload + HASH_SIZE + sizeof keys->signing_seed, keys->datagram_secret,
-           sizeof keys->datagram_secret);
-    int r = checked_file_write(&file, bytes_of(payload, sizeof payload));
-    sodium_memzero(payload, sizeof payload);
-    return r;
+    return checked_file_write(&file, bytes_of(keys, sizeof *keys));
 }
 
 int agent_keys_load(int net_directory, struct agent_keys *ret_keys)
 {
     struct checked_file file = {.directory = net_directory, .name = "keys", .tag = TAG};
     struct buffer payload = {0};
-    struct agent_keys keys = {0};
-    struct reader reader;
     int r = checked_file_read(&file, &payload);
-    reader_init(&reader, buffer_view(&payload));
-    reader_copy(&reader, keys.fleet.hash.b, sizeof keys.fleet.hash.b);
-    reader_copy(&reader, keys.signing_seed, sizeof keys.signing_seed);
-    reader_copy(&reader, keys.datagram_secret, sizeof keys.datagram_secret);
-    if (r == 0 && !reader_is_done(&reader))
+    if (r == 0 && payload.size != sizeof *ret_keys)
         r = -EBADMSG;
     if (r == 0)
-        *ret_keys = keys;
+        memcpy(ret_keys, payload.data, sizeof *ret_keys);
     if (payload.size)
         sodium_memzero(payload.data, payload.size);
     buffer_deinit(&payload);
-    agent_keys_wipe(&keys);
     return r;
 }

@@ -20,12 +20,6 @@ enum {
 };
 static const char MAGIC[MAGIC_SIZE] = "katydid-log-1\n";
 
-void applog_ignore(void *context, struct bytes payload)
-{
-    (void)context;
-    (void)payload;
-}
-
 static void check_of(struct bytes payload, uint8_t out[CHECK_SIZE])
 {
     uint8_t full[crypto_generichash_BYTES_MIN];
@@ -91,18 +85,6 @@ static bool entry_at(struct bytes file, size_t offset, struct bytes *ret_payload
     return true;
 }
 
-// From `offset` on; `end`: only zeroes follow, in which none begins.
-static bool find_entry(struct bytes file, size_t offset, size_t end, size_t *ret_offset,
-                       struct bytes *ret_payload)
-{
-    for (; offset < end; offset++)
-        if (entry_at(file, offset, ret_payload)) {
-            *ret_offset = offset;
-            return true;
-        }
-    return false;
-}
-
 static size_t end_of_data(struct bytes file)
 {
     size_t end = file.size;
@@ -113,28 +95,31 @@ static size_t end_of_data(struct bytes file)
 
 static void read_entries(struct applog *log, struct bytes file, applog_entry *entry, void *context)
 {
-    size_t offset = MAGIC_SIZE, end = end_of_data(file), found;
-    struct bytes payload;
-    while (find_entry(file, offset, end, &found, &payload)) {
-        log->damaged_bytes += found - offset;
-        offset = found + HEADER_SIZE + payload.size;
-        entry(context, payload);
+    size_t offset = MAGIC_SIZE, end = end_of_data(file); // only zeroes follow, in which none begins
+    for (size_t at = offset; at < end;) {
+        struct bytes payload;
+        if (!entry_at(file, at, &payload)) {
+            at++;
+            continue;
+        }
+        log->damaged_bytes += at - offset;
+        at = offset = at + HEADER_SIZE + payload.size;
+        if (entry)
+            entry(context, payload);
     }
     log->size_bytes = offset;
     log->torn_bytes = end > offset ? end - offset : 0;
 }
 
-static int sync_directory(int directory)
+static int sync_file(int fd)
 {
-    return fsync(directory) == 0 ? 0 : -errno;
+    return fsync(fd) == 0 ? 0 : -errno;
 }
 
 static int start_file(struct applog *log)
 {
-    int r = write_at(log->fd, MAGIC, sizeof MAGIC, 0);
-    log->size_bytes = MAGIC_SIZE;
-    log->reserved_bytes = MAGIC_SIZE;
-    return r;
+    log->size_bytes = log->reserved_bytes = MAGIC_SIZE;
+    return write_at(log->fd, MAGIC, sizeof MAGIC, 0);
 }
 
 static int load(struct applog *log, applog_entry *entry, void *context)
@@ -171,10 +156,10 @@ int applog_open(struct applog *log, int directory, const char *name, applog_entr
     int r = open_file(log, directory, name, 0);
     if (r == 0)
         r = load(log, entry, context);
-    if (r == 0 && (fsync(log->fd) != 0))
-        r = -errno;
     if (r == 0)
-        r = sync_directory(directory);
+        r = sync_file(log->fd);
+    if (r == 0)
+        r = sync_file(directory);
     if (r != 0)
         applog_close(log);
     return r;
@@ -268,7 +253,7 @@ int applog_sync(struct applog *log)
 
 static int swap_files(struct applog *log, struct applog *fresh)
 {
-    int r = fsync(fresh->fd) == 0 ? 0 : -errno;
+    int r = sync_file(fresh->fd);
     if (r == 0 && renameat(log->directory, fresh->name, log->directory, log->name) != 0)
         r = -errno;
     if (r != 0)
@@ -281,7 +266,7 @@ static int swap_files(struct applog *log, struct applog *fresh)
     buffer_clear(&log->unwritten);
     fresh->fd = -1;
     close(old);
-    r = sync_directory(log->directory);
+    r = sync_file(log->directory);
     log->failed = r != 0;
     return r;
 }

@@ -38,9 +38,9 @@ struct applog {
 
 // Called once per entry, in order.
 typedef void applog_entry(void *context, struct bytes payload);
-void applog_ignore(void *context, struct bytes payload); // for a file that is only written
 
-// Opens or creates `name` in `directory` and hands every entry to `entry`. On failure nothing is open.
+// Opens or creates `name` in `directory` and hands every entry to `entry`, unless that is NULL. On failure
+// nothing is open.
 int applog_open(struct applog *log, int directory, const char *name, applog_entry *entry,
                 void *context) WARN_UNUSED;
 void applog_close(struct applog *log); // safe after a failed open

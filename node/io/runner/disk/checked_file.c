@@ -10,17 +10,14 @@
 
 enum { CHECK_SIZE = 16 };
 
-static void add_tag(const struct checked_file *file, struct buffer *out)
+static void encode(const struct checked_file *file, struct bytes payload, struct buffer *out)
 {
     char tag[CHECKED_FILE_TAG_SIZE] = {0};
+    uint8_t check[CHECK_SIZE];
     assert(strlen(file->tag) < sizeof tag);
     memcpy(tag, file->tag, strlen(file->tag));
     buffer_add(out, tag, sizeof tag);
-}
-
-static void add_check(struct buffer *out)
-{
-    uint8_t check[CHECK_SIZE];
+    buffer_add(out, payload.data, payload.size);
     crypto_generichash(check, sizeof check, out->data, out->size, NULL, 0);
     buffer_add(out, check, sizeof check);
 }
@@ -61,9 +58,7 @@ int checked_file_write(const struct checked_file *file, struct bytes payload)
 {
     struct buffer content = {0};
     assert(payload.size <= CHECKED_FILE_SIZE_MAX);
-    add_tag(file, &content);
-    buffer_add(&content, payload.data, payload.size);
-    add_check(&content);
+    encode(file, payload, &content);
     int r = write_beside(file, buffer_view(&content));
     sodium_memzero(content.data, content.size); // it may have been a key
     buffer_deinit(&content);
@@ -73,20 +68,17 @@ int checked_file_write(const struct checked_file *file, struct bytes payload)
 static int check_content(const struct checked_file *file, struct bytes content, struct buffer *ret_payload)
 {
     struct buffer expected = {0};
-    int r = -EBADMSG;
     if (content.size < CHECKED_FILE_TAG_SIZE + CHECK_SIZE)
-        return r;
-    size_t payload_size = content.size - CHECKED_FILE_TAG_SIZE - CHECK_SIZE;
-    add_tag(file, &expected);
-    buffer_add(&expected, content.data + CHECKED_FILE_TAG_SIZE, payload_size);
-    add_check(&expected);
-    if (bytes_equal(buffer_view(&expected), content)) {
-        buffer_add(ret_payload, content.data + CHECKED_FILE_TAG_SIZE, payload_size);
-        r = 0;
-    }
+        return -EBADMSG;
+    struct bytes payload =
+        bytes_of(content.data + CHECKED_FILE_TAG_SIZE, content.size - CHECKED_FILE_TAG_SIZE - CHECK_SIZE);
+    encode(file, payload, &expected);
+    bool is_whole = bytes_equal(buffer_view(&expected), content);
+    if (is_whole)
+        buffer_add(ret_payload, payload.data, payload.size);
     sodium_memzero(expected.data, expected.size);
     buffer_deinit(&expected);
-    return r;
+    return is_whole ? 0 : -EBADMSG;
 }
 
 int checked_file_read(const struct checked_file *file, struct buffer *ret_payload)

@@ -49,7 +49,8 @@ static bool find_in(struct bytes environment, struct run_id *ret_run)
     return false;
 }
 
-bool descendants_find_run(pid_t pid, struct run_id *ret_run)
+// The run a process belongs to by its environment. False: none, or it is gone, or not ours to read.
+static bool find_run(pid_t pid, struct run_id *ret_run)
 {
     char path[64];
     struct buffer environment = {0};
@@ -134,7 +135,7 @@ size_t descendants_sweep(const struct descendants_judge *judge, bool any_live)
         struct run_id run;
         if (judge->is_known(judge->context, pids.items[i]))
             continue;
-        bool named = descendants_find_run(pids.items[i], &run);
+        bool named = find_run(pids.items[i], &run);
         if (named ? judge->is_live(judge->context, &run) : any_live)
             continue;
         // Ours and not reaped: the number cannot belong to anybody else by now.
@@ -150,7 +151,7 @@ size_t descendants_kill_everywhere(const struct descendants_judge *judge)
     struct pids pids = list_processes(0);
     for (size_t i = 0; i < pids.count; i++) {
         struct run_id run;
-        if (pids.items[i] != getpid() && descendants_find_run(pids.items[i], &run) &&
+        if (pids.items[i] != getpid() && find_run(pids.items[i], &run) &&
             !judge->is_live(judge->context, &run))
             killed += kill(pids.items[i], SIGKILL) == 0;
     }

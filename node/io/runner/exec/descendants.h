@@ -15,9 +15,6 @@
 // Once at start. 0 or -errno.
 int descendants_adopt(void) WARN_UNUSED;
 
-// The run a process belongs to by its environment. False: none, or it is gone, or not ours to read.
-bool descendants_find_run(pid_t pid, struct run_id *ret_run);
-
 struct descendants_judge {
     // A child of ours that we started as such: a job's leader or the network process.
     bool (*is_known)(const void *context, pid_t pid);

@@ -3,7 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
+
+#include "node/core/calendar/instant.h"
 
 static char **find_entry(const struct environment *environment, const char *name)
 {
@@ -28,22 +29,11 @@ static void set(struct environment *environment, const char *name, const char *v
     }
 }
 
-static void set_due(struct environment *environment, int64_t due_ms)
-{
-    char text[64];
-    struct tm parts;
-    time_t seconds = (time_t)(due_ms / 1000);
-    gmtime_r(&seconds, &parts);
-    size_t size = strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &parts);
-    snprintf(text + size, sizeof text - size, ".%03dZ", (int)(due_ms % 1000));
-    set(environment, "KATYDID_DUE", text);
-}
-
 void environment_init(struct environment *environment, const struct definition *definition,
                       const struct account *account, const struct environment_run *run)
 {
     const size_t own = 12 + run->more_count; // the names set below
-    char run_text[2 * RUN_ID_SIZE + 1], attempt[16];
+    char run_text[2 * RUN_ID_SIZE + 1], attempt[16], due[INSTANT_TEXT_SIZE];
     *environment = (struct environment){0};
     environment->entries = base_alloc(own + definition->environment_count + 1, sizeof(char *));
     set(environment, "PATH", ENVIRONMENT_PATH);
@@ -55,10 +45,11 @@ void environment_init(struct environment *environment, const struct definition *
     for (size_t i = 0; i < definition->environment_count; i++)
         set(environment, definition->environment[i].key, definition->environment[i].value);
     hex_encode(run->run.b, sizeof run->run.b, run_text);
+    instant_print(run->due_ms, due);
     snprintf(attempt, sizeof attempt, "%u", (unsigned)run->attempt);
     set(environment, "KATYDID_JOB", run->job);
     set(environment, ENVIRONMENT_RUN, run_text);
-    set_due(environment, run->due_ms);
+    set(environment, "KATYDID_DUE", due);
     set(environment, "KATYDID_ATTEMPT", attempt);
     set(environment, "KATYDID_NODE", run->node);
     set(environment, "KATYDID_CAUSE", run->cause);

@@ -116,10 +116,17 @@ static void load_ended(struct journal *journal, struct bytes payload)
     buffer_add(&open->mark, payload.data, payload.size);
 }
 
-static void load_rest(struct journal *journal, enum mark mark, struct reader *reader)
+static void load_mark(void *context, struct bytes payload)
 {
-    struct run_id run;
-    if (mark == MARK_ACKNOWLEDGED) {
+    struct journal *journal = context;
+    struct reader *reader = &(struct reader){.rest = payload};
+    enum mark mark = (enum mark)reader_u8(reader);
+    if (mark == MARK_STARTED) {
+        load_started(journal, payload);
+    } else if (mark == MARK_ENDED) {
+        load_ended(journal, payload);
+    } else if (mark == MARK_ACKNOWLEDGED) {
+        struct run_id run;
         reader_copy(reader, run.b, sizeof run.b);
         struct journal_open_run *open = reader_is_done(reader) ? find_open(journal, &run) : NULL;
         if (open)
@@ -136,20 +143,6 @@ static void load_rest(struct journal *journal, enum mark mark, struct reader *re
         if (reader_is_done(reader))
             seen_add_watermark(&journal->seen, series, due_ms);
     }
-}
-
-static void load_mark(void *context, struct bytes payload)
-{
-    struct journal *journal = context;
-    struct reader reader;
-    reader_init(&reader, payload);
-    enum mark mark = (enum mark)reader_u8(&reader);
-    if (mark == MARK_STARTED)
-        load_started(journal, payload);
-    else if (mark == MARK_ENDED)
-        load_ended(journal, payload);
-    else
-        load_rest(journal, mark, &reader);
 }
 
 static void write_seen(struct applog *fresh, const struct seen *seen)

@@ -97,27 +97,28 @@ void seen_add_watermark(struct seen *seen, uint64_t series, int64_t due_ms)
     *added = (struct seen_watermark){series, due_ms};
 }
 
-// Builds the slots anew, without the entries `drop` says; those leave a watermark.
-static void rebuild(struct seen *seen, size_t slot_count,
-                    bool (*drop)(const struct seen_entry *, const void *), const void *context)
+// Builds the slots anew. Nothing is found in them between emptying one and this.
+static void rebuild(struct seen *seen, size_t slot_count)
 {
     struct seen old = *seen;
     seen->slots = base_alloc(slot_count, sizeof *seen->slots);
     seen->slot_count = slot_count;
     seen->count = 0;
     for (size_t i = 0; i < old.slot_count; i++) {
-        const struct seen_entry *entry = &old.slots[i];
-        if (entry->attempt == 0)
+        if (old.slots[i].attempt == 0)
             continue;
-        if (drop && drop(entry, context)) {
-            if (entry->key.series)
-                seen_add_watermark(seen, entry->key.series, entry->key.due_ms);
-        } else {
-            *find_slot(seen, &entry->key) = *entry;
-            seen->count++;
-        }
+        *find_slot(seen, &old.slots[i].key) = old.slots[i];
+        seen->count++;
     }
     free(old.slots);
+}
+
+// Empties its slot; it leaves a watermark.
+static void forget(struct seen *seen, struct seen_entry *entry)
+{
+    if (entry->attempt && entry->key.series)
+        seen_add_watermark(seen, entry->key.series, entry->key.due_ms);
+    entry->attempt = 0;
 }
 
 static int compare_series(const void *a, const void *b)
@@ -149,12 +150,6 @@ static bool find_crowd(const struct seen *seen, struct seen_watermark *ret_media
     return count > 0;
 }
 
-static bool is_below(const struct seen_entry *entry, const void *context)
-{
-    const struct seen_watermark *watermark = context;
-    return entry->key.series == watermark->series && entry->key.due_ms <= watermark->due_ms;
-}
-
 size_t seen_count_since(const struct seen *seen, uint64_t series, int64_t after_ms)
 {
     size_t count = 0;
@@ -172,10 +167,13 @@ bool seen_add(struct seen *seen, const struct seen_key *key, uint16_t attempt, i
     if (seen->count >= SEEN_COUNT_MAX && seen_attempt(seen, key) == 0) {
         if (!find_crowd(seen, &crowd))
             return false;
-        rebuild(seen, seen->slot_count, is_below, &crowd);
+        for (size_t i = 0; i < seen->slot_count; i++)
+            if (seen->slots[i].key.series == crowd.series && seen->slots[i].key.due_ms <= crowd.due_ms)
+                forget(seen, &seen->slots[i]);
+        rebuild(seen, seen->slot_count);
     }
     if (seen->count * 4 >= seen->slot_count * 3)
-        rebuild(seen, MAX_OF(seen->slot_count * 2, (size_t)SLOT_COUNT_MIN), NULL, NULL);
+        rebuild(seen, MAX_OF(seen->slot_count * 2, (size_t)SLOT_COUNT_MIN));
     struct seen_entry *entry = find_slot(seen, key);
     if (entry->attempt == 0)
         seen->count++;
@@ -203,32 +201,15 @@ static int64_t kept_since(const struct seen *seen)
     return since;
 }
 
-static bool is_older(const struct seen_entry *entry, const void *context)
-{
-    return entry->at_ms < *(const int64_t *)context;
-}
-
-static bool is_not_ahead(const struct seen_entry *entry, int64_t now_ms)
-{
-    return !entry->key.series || entry->key.due_ms <= now_ms;
-}
-
 void seen_forget_ahead(struct seen *seen, int64_t now_ms)
 {
-    struct seen old = *seen;
     for (size_t i = 0; i < seen->watermark_count; i++)
         seen->watermarks[i].due_ms = MIN_OF(seen->watermarks[i].due_ms, now_ms);
-    if (!old.slot_count)
-        return;
-    seen->slots = base_alloc(old.slot_count, sizeof *seen->slots);
-    seen->count = 0;
-    for (size_t i = 0; i < old.slot_count; i++) {
-        if (!old.slots[i].attempt || !is_not_ahead(&old.slots[i], now_ms))
-            continue;
-        *find_slot(seen, &old.slots[i].key) = old.slots[i];
-        seen->count++;
-    }
-    free(old.slots);
+    for (size_t i = 0; i < seen->slot_count; i++)
+        if (seen->slots[i].key.series && seen->slots[i].key.due_ms > now_ms)
+            seen->slots[i].attempt = 0; // without a watermark
+    if (seen->slot_count)
+        rebuild(seen, seen->slot_count);
 }
 
 void seen_expire(struct seen *seen, int64_t now_ms)
@@ -241,5 +222,8 @@ void seen_expire(struct seen *seen, int64_t now_ms)
     if (seen->count <= SEEN_COUNT_KEPT)
         return;
     int64_t since = MIN_OF(now_ms - SEEN_AGE_MS, kept_since(seen));
-    rebuild(seen, seen->slot_count, is_older, &since);
+    for (size_t i = 0; i < seen->slot_count; i++)
+        if (seen->slots[i].at_ms < since)
+            forget(seen, &seen->slots[i]);
+    rebuild(seen, seen->slot_count);
 }

@@ -115,10 +115,7 @@ void child_ended(struct child *child, int status, uint64_t now_ms)
         child->retry_ms = CHILD_RETRY_MS_MIN;
     if (!child->is_stopping)
         say_end(child, status);
-    if (child_can_talk(child)) {
-        move(child, CHILD_ENDING);
-        link_deinit(&child->link);
-    }
+    child_closed(child, now_ms); // unless that was seen before
     move(child, CHILD_DOWN);
     child->pid = 0;
     child->exit_status = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
@@ -284,5 +281,5 @@ uint64_t child_deadline_ms(const struct child *child)
                       child->is_stopping ? child->stop_at_ms : UINT64_MAX);
     if (child->state == CHILD_ENDING)
         return child->kill_at_ms;
-    return child->state == CHILD_DOWN && !child->is_stopping ? child->retry_at_ms : UINT64_MAX;
+    return child->is_stopping ? UINT64_MAX : child->retry_at_ms;
 }

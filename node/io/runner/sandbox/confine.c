@@ -11,8 +11,6 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "node/io/runner/sandbox/confine_filter.h"
-
 // Landlock's numbers, some newer than the headers we build with. A kernel knows the first `count` of
 // the file rights; asking for more is an error, so the ABI is asked first.
 enum landlock_right {
@@ -145,7 +143,6 @@ static bool confine_files(int net_directory, struct confine_report *report)
 void confine_self(int net_directory, struct confine_report *ret_report)
 {
     struct confine_report report = {0};
-    int held = 0;
     bool private = prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) == 0 && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0;
     if (!private)
         lacks(&report, "no_new_privs: %s", strerror(errno));
@@ -156,7 +153,7 @@ void confine_self(int net_directory, struct confine_report *ret_report)
     int filter = confine_filter_install();
     if (filter != 0)
         lacks(&report, "no system call filter: %s", strerror(-filter));
-    held = private + bare + files + (filter == 0);
+    int held = private + bare + files + (filter == 0);
     report.confined = held == 4              ? MEMBER_CONFINED_FULL
                       : files || filter == 0 ? MEMBER_CONFINED_PARTLY
                                              : MEMBER_CONFINED_NO;

@@ -1,4 +1,5 @@
-#include "node/io/runner/sandbox/confine_filter.h"
+// confine_filter.c - the system call filter of confine.h.
+#include "node/io/runner/sandbox/confine.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -192,13 +193,6 @@ static void add_rule(struct program *program, const struct rule *rule)
     load(program, offsetof(struct seccomp_data, nr));
 }
 
-// A signal to one's own threads is how abort() works; to anybody else's it is not.
-static void add_own_signals_only(struct program *program)
-{
-    const struct rule rule = {SYS_tgkill, EPERM_, OTHER_THAN, 0, (uint32_t)getpid()};
-    add_rule(program, &rule);
-}
-
 int confine_filter_install(void)
 {
     struct program program = {.size = 0};
@@ -210,7 +204,8 @@ int confine_filter_install(void)
     add(&program, BPF_RET | BPF_K, END, 0, 0);
     for (size_t i = 0; i < COUNT_OF(RULES); i++)
         add_rule(&program, &RULES[i]);
-    add_own_signals_only(&program);
+    // A signal to one's own threads is how abort() works; to anybody else's it is not.
+    add_rule(&program, &(struct rule){SYS_tgkill, EPERM_, OTHER_THAN, 0, (uint32_t)getpid()});
     add(&program, BPF_RET | BPF_K, PASS, 0, 0);
     struct sock_fprog filter = {.len = program.size, .filter = program.code};
     return prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter, 0, 0) == 0 ? 0 : -errno;
