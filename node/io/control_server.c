@@ -5,7 +5,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "node/io/lifetime.h"
 #include "node/io/notice.h"
 
 enum { FRAME_HEADER_SIZE = 4, READ_SIZE = 16 * 1024 };
@@ -24,36 +23,41 @@ struct control_client {
     bool is_known;         // the core has heard of this client
     size_t untold_size;    // said since it was last told that all was taken
     uint8_t memory[READ_SIZE];
-    struct lifetime lifetime; // the pipe and the idle handle
 };
 
-static void client_free(struct lifetime *lifetime)
+static void client_free(uv_handle_t *idle)
 {
-    struct control_client *client = CONTAINER_OF(lifetime, struct control_client, lifetime);
+    struct control_client *client = idle->data;
     buffer_deinit(&client->input);
     buffer_deinit(&client->writing);
     buffer_deinit(&client->output);
     free(client);
 }
 
-static void handle_closed(uv_handle_t *handle)
+// One handle after the other, so that the last one may free the memory.
+static void pipe_closed(uv_handle_t *handle)
 {
     struct control_client *client = handle->data;
-    lifetime_release(&client->lifetime);
+    uv_close((uv_handle_t *)&client->idle, client_free);
+}
+
+static bool is_dropped(const struct control_client *client)
+{
+    return uv_is_closing((const uv_handle_t *)&client->pipe);
 }
 
 // Out of the list and closing; says nothing to the core.
 static void drop(struct control_client *client)
 {
-    if (!lifetime_begin_closing(&client->lifetime))
+    if (is_dropped(client))
         return;
     struct control_client **link = &client->server->clients;
     while (*link != client)
         link = &(*link)->next;
     *link = client->next;
     client->server->client_count--;
-    uv_close((uv_handle_t *)&client->pipe, handle_closed);
-    uv_close((uv_handle_t *)&client->idle, handle_closed);
+    uv_idle_stop(&client->idle);
+    uv_close((uv_handle_t *)&client->pipe, pipe_closed);
 }
 
 // From the loop only.
@@ -78,29 +82,21 @@ static void ask(struct control_client *client, struct bytes message)
     struct event event = {.kind = EVENT_CONTROL, .is.control.client = client->id};
     arena_allow(&arena, message.size);
     if (control_request_decode(message, &arena, &event.is.control.request)) {
-        arena_deinit(&arena);
         lose(client);
-        return;
+    } else {
+        client->is_asking = client->is_known = true;
+        client->untold_size = 0;
+        feed_event(client->server->feed, &event);
     }
-    client->is_asking = client->is_known = true;
-    client->untold_size = 0;
-    feed_event(client->server->feed, &event);
     arena_deinit(&arena);
-}
-
-static uint32_t frame_size(const struct buffer *input)
-{
-    struct reader reader;
-    reader_init(&reader, buffer_view(input));
-    return reader_u32(&reader);
 }
 
 // Hands on the next whole request, unless one is being answered.
 static void hand_on(struct control_client *client)
 {
-    if (client->is_asking || client->lifetime.closing || client->input.size < FRAME_HEADER_SIZE)
+    if (client->is_asking || is_dropped(client) || client->input.size < FRAME_HEADER_SIZE)
         return;
-    size_t size = frame_size(&client->input);
+    size_t size = reader_u32(&(struct reader){.rest = buffer_view(&client->input)});
     if (size > LIMIT_CONTROL_FRAME_SIZE_MAX) {
         lose(client);
         return;
@@ -182,15 +178,12 @@ static void connected(uv_stream_t *listener, int status)
     struct control_client *client = base_alloc(1, sizeof *client);
     client->server = server;
     client->id = ++server->last_id;
-    client->lifetime.closed = client_free;
     client->next = server->clients;
     server->clients = client;
     server->client_count++;
     uv_pipe_init(server->loop, &client->pipe, 0);
     uv_idle_init(server->loop, &client->idle);
     client->pipe.data = client->idle.data = client;
-    lifetime_hold(&client->lifetime);
-    lifetime_hold(&client->lifetime);
     if (uv_accept(listener, (uv_stream_t *)&client->pipe) || !is_allowed(client) || is_crowded(server)) {
         server->refused++;
         drop(client);
@@ -239,7 +232,7 @@ static void written(uv_write_t *request, int status)
 {
     struct control_client *client = request->handle->data;
     buffer_deinit(&client->writing);
-    if (client->lifetime.closing)
+    if (is_dropped(client))
         return;
     if (status < 0)
         lose(client);

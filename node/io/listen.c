@@ -11,20 +11,22 @@ static const struct address any6 = {.ip_size = 16, .port = LISTEN_PORT_DEFAULT};
 
 // The kernel picks a free port for streams; that of datagrams may be taken, then another is picked.
 static int bind_both(const struct address *address, struct tcp *tcp, struct udp *udp,
-                     struct address *ret_bound)
+                     struct listen_result *result)
 {
-    int result = UV_EADDRINUSE;
+    struct address *bound = &result->bound[result->bound_count];
+    int error = UV_EADDRINUSE;
     int tries = address->port == 0 ? PORT_TRIES : 1;
-    for (int i = 0; i < tries && result == UV_EADDRINUSE; i++) {
+    for (int i = 0; i < tries && error == UV_EADDRINUSE; i++) {
         if (tcp->listener_count == TCP_LISTENER_COUNT_MAX)
             return UV_EMFILE;
-        result = tcp_bind(tcp, address, ret_bound);
-        if (!result)
-            result = udp_bind(udp, ret_bound);
-        if (result)
+        error = tcp_bind(tcp, address, bound);
+        if (!error)
+            error = udp_bind(udp, bound);
+        if (error)
             tcp_unbind_last(tcp);
     }
-    return result;
+    result->bound_count += !error;
+    return error;
 }
 
 // The port of this node's process before, where it asks for any and that one is free.
@@ -38,10 +40,7 @@ static bool bind_again(const struct listen_wish *wish, size_t index, struct tcp 
     if (!address_equal(&address, &wish->listen[index]))
         return false;
     address.port = wish->before[index].port;
-    if (bind_both(&address, tcp, udp, &result->bound[result->bound_count]))
-        return false;
-    result->bound_count++;
-    return true;
+    return bind_both(&address, tcp, udp, result) == 0;
 }
 
 static const char *reason_of(int error)
@@ -64,13 +63,8 @@ static bool bind_one(const struct address *address, struct tcp *tcp, struct udp 
                      struct listen_result *result)
 {
     char text[ADDRESS_TEXT_ROOM];
-    struct address bound;
-    int error = bind_both(address, tcp, udp, &bound);
-    if (!error) {
-        result->bound[result->bound_count++] = bound;
-        return true;
-    }
-    if (is_optional && (error == UV_EAFNOSUPPORT || error == UV_EADDRNOTAVAIL))
+    int error = bind_both(address, tcp, udp, result);
+    if (!error || (is_optional && (error == UV_EAFNOSUPPORT || error == UV_EADDRNOTAVAIL)))
         return true;
     address_print(address, text);
     snprintf(result->why, sizeof result->why, "cannot listen on %s: %s", text, reason_of(error));

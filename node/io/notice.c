@@ -3,11 +3,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 static const char *prefix_of(enum effect_level level, bool for_journal)
@@ -26,13 +28,10 @@ static const char *prefix_of(enum effect_level level, bool for_journal)
 // The length of the UTF-8 sequence at `text`, 0 when it is none or steers a terminal (C0, C1, DEL).
 static size_t printable_size(const char *text, size_t size)
 {
-    const unsigned char *bytes = (const unsigned char *)text;
-    if (bytes[0] < 0x80)
-        return bytes[0] >= 0x20 && bytes[0] != 0x7f;
-    size_t length = bytes[0] >= 0xf0 ? 4 : bytes[0] >= 0xe0 ? 3 : 2;
-    if (length > size || !name_is_text(bytes_of(text, length), length))
-        return 0;
-    return bytes[0] == 0xc2 && bytes[1] < 0xa0 ? 0 : length;
+    const uint8_t *bytes = (const uint8_t *)text;
+    size_t length = name_character_size(bytes_of(text, size));
+    bool steers = bytes[0] < 0x20 || bytes[0] == 0x7f || (length && bytes[0] == 0xc2 && bytes[1] < 0xa0);
+    return steers ? 0 : length;
 }
 
 size_t notice_format(enum effect_level level, bool for_journal, const char *text, char out[NOTICE_SIZE_MAX])
@@ -104,4 +103,23 @@ void notice_say(enum effect_level level, const char *format, ...)
         if (write_line(line, notice_format(EFFECT_WARNING, is_journal(), text, line)))
             left_out = 0;
     }
+}
+
+void notice_service(const char *state)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    const char *name = getenv("NOTIFY_SOCKET");
+    size_t size = name ? strlen(name) : 0;
+    if (size < 2 || size >= sizeof address.sun_path || (name[0] != '/' && name[0] != '@'))
+        return;
+    memcpy(address.sun_path, name, size);
+    if (name[0] == '@')
+        address.sun_path[0] = '\0';
+    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return;
+    socklen_t length = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size);
+    (void)!sendto(fd, state, strlen(state), MSG_NOSIGNAL | MSG_DONTWAIT, (const struct sockaddr *)&address,
+                  length);
+    close(fd);
 }

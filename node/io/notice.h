@@ -18,6 +18,9 @@ enum { NOTICE_SIZE_MAX = 2048 }; // longer lines are cut
 void notice_prepare(void);
 
 void notice_say(enum effect_level level, const char *format, ...) PRINTF_LIKE(2, 3);
+// Tells the service manager how far we are, "READY=1" or "STOPPING=1": sd_notify(3) by hand. One datagram to
+// the socket $NOTIFY_SOCKET names, a path or an abstract name; without it nothing.
+void notice_service(const char *state);
 
 // The line as it is written, newline included. Returns its length.
 size_t notice_format(enum effect_level level, bool for_journal, const char *text, char out[NOTICE_SIZE_MAX]);

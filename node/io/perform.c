@@ -1,7 +1,6 @@
 #include "node/io/perform.h"
 
 #include "node/io/control_server.h"
-#include "node/io/multicast.h"
 #include "node/io/notice.h"
 #include "node/io/output.h"
 #include "node/io/runner_peer.h"
@@ -41,7 +40,7 @@ void perform(struct perform_rooms *rooms, const struct effect *effect)
         if (effect->is.datagram.to.ip_size)
             udp_send(rooms->udp, &effect->is.datagram.to, effect->is.datagram.data);
         else if (!rooms->has_no_beacon)
-            multicast_send(rooms->udp, effect->is.datagram.to.port, effect->is.datagram.data);
+            udp_multicast(rooms->udp, effect->is.datagram.to.port, effect->is.datagram.data);
         return;
     case EFFECT_STREAM_OPEN:
         tcp_connect(rooms->tcp, effect->is.stream.stream, &effect->is.stream.to);

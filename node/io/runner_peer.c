@@ -44,11 +44,7 @@ static void receive(struct runner_peer *peer)
 static void ready(uv_poll_t *poll, int status, int events)
 {
     struct runner_peer *peer = poll->data;
-    if (status < 0) {
-        lose(peer, "the runner is gone");
-        return;
-    }
-    if ((events & UV_WRITABLE) && link_flush(&peer->link)) {
+    if (status < 0 || ((events & UV_WRITABLE) && link_flush(&peer->link))) {
         lose(peer, "the runner is gone");
         return;
     }

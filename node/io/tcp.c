@@ -7,7 +7,6 @@
 #include <sys/socket.h>
 
 #include "node/io/clock.h"
-#include "node/io/lifetime.h"
 #include "node/io/socket.h"
 
 // libuv reads up to 32 times before it looks at anybody else. What fills so much with signatures to verify
@@ -30,7 +29,6 @@ struct tcp_stream {
     bool is_accepted;
     uint64_t deadline_ms; // CONNECTING and FINISHING
     size_t unread_size;   // sent since the core was told that all had gone out
-    struct lifetime lifetime;
 };
 
 struct stream_write {
@@ -38,21 +36,27 @@ struct stream_write {
     uint8_t data[];
 };
 
-static void stream_free(struct lifetime *lifetime)
+static void stream_free(uv_handle_t *idle)
 {
-    free(CONTAINER_OF(lifetime, struct tcp_stream, lifetime));
+    free(idle->data);
 }
 
+// One handle after the other, so that the last one may free the memory.
 static void handle_closed(uv_handle_t *handle)
 {
     struct tcp_stream *stream = handle->data;
-    lifetime_release(&stream->lifetime);
+    uv_close((uv_handle_t *)&stream->idle, stream_free);
+}
+
+static bool is_dropped(const struct tcp_stream *stream)
+{
+    return uv_is_closing((const uv_handle_t *)&stream->handle);
 }
 
 // Out of the list and closing; says nothing to the core.
 static void drop(struct tcp_stream *stream)
 {
-    if (!lifetime_begin_closing(&stream->lifetime))
+    if (is_dropped(stream))
         return;
     struct tcp *tcp = stream->tcp;
     struct tcp_stream **link = &tcp->streams;
@@ -61,8 +65,8 @@ static void drop(struct tcp_stream *stream)
     *link = stream->next;
     tcp->stream_count--;
     tcp->accepted_count -= stream->is_accepted;
+    uv_idle_stop(&stream->idle);
     uv_close((uv_handle_t *)&stream->handle, handle_closed);
-    uv_close((uv_handle_t *)&stream->idle, handle_closed);
 }
 
 static struct event event_of(const struct tcp_stream *stream, enum event_kind kind)
@@ -79,7 +83,7 @@ static void lose(struct tcp_stream *stream)
     struct feed *feed = stream->tcp->feed;
     struct event event = event_of(stream, EVENT_STREAM_CLOSED);
     bool is_told = stream->state == FINISHING;
-    if (stream->lifetime.closing)
+    if (is_dropped(stream))
         return;
     drop(stream);
     if (!is_told)
@@ -96,15 +100,12 @@ static struct tcp_stream *add_stream(struct tcp *tcp, uint64_t id)
     struct tcp_stream *stream = base_alloc(1, sizeof *stream);
     stream->tcp = tcp;
     stream->id = id;
-    stream->lifetime.closed = stream_free;
     stream->next = tcp->streams;
     tcp->streams = stream;
     tcp->stream_count++;
     uv_tcp_init(tcp->loop, &stream->handle);
     uv_idle_init(tcp->loop, &stream->idle);
     stream->handle.data = stream->idle.data = stream->connect.data = stream->shutdown.data = stream;
-    lifetime_hold(&stream->lifetime);
-    lifetime_hold(&stream->lifetime);
     return stream;
 }
 
@@ -137,14 +138,11 @@ static void bytes_read(uv_stream_t *handle, ssize_t size, const uv_buf_t *memory
     feed_event(stream->tcp->feed, &event);
 }
 
-// The kernel tries again for a quarter of an hour, at the end every two minutes: after a cut has healed
-// the stream would stay silent for long. A new one is quicker.
-static void bound_silence(const uv_tcp_t *handle)
+static void set_option(const uv_tcp_t *handle, int name, int value)
 {
     int descriptor;
-    unsigned unanswered_ms = TCP_UNANSWERED_MS;
     if (uv_fileno((const uv_handle_t *)handle, &descriptor) == 0)
-        (void)setsockopt(descriptor, IPPROTO_TCP, TCP_USER_TIMEOUT, &unanswered_ms, sizeof unanswered_ms);
+        (void)setsockopt(descriptor, IPPROTO_TCP, name, &value, sizeof value);
 }
 
 static void begin(struct tcp_stream *stream)
@@ -154,7 +152,9 @@ static void begin(struct tcp_stream *stream)
     stream->deadline_ms = 0;
     uv_tcp_nodelay(&stream->handle, 1);
     uv_tcp_keepalive(&stream->handle, 1, TCP_KEEP_ALIVE_S);
-    bound_silence(&stream->handle);
+    // The kernel tries again for a quarter of an hour, at the end every two minutes: after a cut has healed
+    // the stream would stay silent for long. A new one is quicker.
+    set_option(&stream->handle, TCP_USER_TIMEOUT, TCP_UNANSWERED_MS);
     if (uv_read_start((uv_stream_t *)&stream->handle, give_memory, bytes_read)) {
         lose(stream);
         return;
@@ -194,15 +194,6 @@ void tcp_open(struct tcp *tcp, uv_loop_t *loop, struct feed *feed)
     *tcp = (struct tcp){.loop = loop, .feed = feed, .memory = base_alloc(READ_SIZE, 1)};
 }
 
-// Whoever connects is told, so it counts for both ends.
-static void bound_segments(const uv_tcp_t *handle)
-{
-    const int size = TCP_SEGMENT_SIZE_MAX;
-    int descriptor;
-    if (uv_fileno((const uv_handle_t *)handle, &descriptor) == 0)
-        (void)setsockopt(descriptor, IPPROTO_TCP, TCP_MAXSEG, &size, sizeof size);
-}
-
 int tcp_bind(struct tcp *tcp, const struct address *address, struct address *ret_bound)
 {
     struct sockaddr_storage system;
@@ -218,8 +209,8 @@ int tcp_bind(struct tcp *tcp, const struct address *address, struct address *ret
     socket_from_address(address, &system);
     result = uv_tcp_bind(&listener->handle, (const struct sockaddr *)&system,
                          address->ip_size == 16 ? UV_TCP_IPV6ONLY : 0);
-    if (!result)
-        bound_segments(&listener->handle);
+    if (!result) // whoever connects is told, so it counts for both ends
+        set_option(&listener->handle, TCP_MAXSEG, TCP_SEGMENT_SIZE_MAX);
     if (!result)
         result = uv_listen((uv_stream_t *)&listener->handle, BACKLOG, accepted);
     if (!result)
@@ -249,7 +240,7 @@ void tcp_start(struct tcp *tcp)
 static void connected(uv_connect_t *request, int status)
 {
     struct tcp_stream *stream = request->data;
-    if (stream->lifetime.closing)
+    if (is_dropped(stream))
         return;
     if (status < 0)
         lose(stream);
@@ -299,7 +290,7 @@ static void written(uv_write_t *request, int status)
 {
     struct tcp_stream *stream = request->handle->data;
     free(CONTAINER_OF(request, struct stream_write, request));
-    if (stream->lifetime.closing)
+    if (is_dropped(stream))
         return;
     if (status < 0)
         lose(stream);
@@ -349,12 +340,9 @@ void tcp_finish(struct tcp *tcp, uint64_t id)
 
 void tcp_tick(struct tcp *tcp, uint64_t now_ms)
 {
-    struct tcp_stream *next;
-    for (struct tcp_stream *stream = tcp->streams; stream; stream = next) {
-        next = stream->next;
+    for (struct tcp_stream *stream = tcp->streams; stream; stream = stream->next)
         if (stream->deadline_ms && now_ms >= stream->deadline_ms)
             uv_idle_start(&stream->idle, lose_later); // one by one: telling may change the list
-    }
 }
 
 void tcp_close(struct tcp *tcp)

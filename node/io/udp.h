@@ -40,6 +40,12 @@ void udp_open(struct udp *udp, uv_loop_t *loop, struct feed *feed);
 int udp_bind(struct udp *udp, const struct address *address) WARN_UNUSED;
 int udp_start(struct udp *udp) WARN_UNUSED;
 void udp_send(struct udp *udp, const struct address *to, struct bytes data);
+// To every machine on the links of this one, from an address that can be answered: a link on which this
+// machine has none is left out. Losing one is no error. It goes to the groups that all machines of a link
+// belong to without joining, 224.0.0.1 and ff02::1, so nothing has to be kept up while interfaces come and go
+// and no switch forgets who listens. A node hears it on every socket that is bound to all addresses. No
+// router passes it on.
+void udp_multicast(struct udp *udp, uint16_t port, struct bytes data);
 void udp_close(struct udp *udp);
 
 #endif

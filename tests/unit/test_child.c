@@ -21,7 +21,7 @@
 
 #include <cmocka.h>
 
-#include "node/io/runner/service.h"
+#include "node/io/notice.h"
 #include "tests/unit/support_dir.h"
 
 struct world {
@@ -270,13 +270,13 @@ static void the_service_manager_is_told_by_path_and_abstract_name(void **state)
         socklen_t length = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size);
         assert_int_equal(bind(fd, (const struct sockaddr *)&address, length), 0);
         setenv("NOTIFY_SOCKET", names[i], 1);
-        service_notify("READY=1");
+        notice_service("READY=1");
         assert_int_equal(recv(fd, text, sizeof text, 0), 7);
         assert_memory_equal(text, "READY=1", 7);
         close(fd);
     }
     unsetenv("NOTIFY_SOCKET");
-    service_notify("READY=1"); // nobody to tell
+    notice_service("READY=1"); // nobody to tell
 }
 
 int main(int argc, char **argv)

@@ -50,11 +50,12 @@ static const char *changes(const char *pattern, uint32_t wanted)
 {
     static char text[1024];
     struct snapshot after;
-    struct snapshot_change found[16];
     snapshot_take(folder, pattern, &after);
-    size_t count = snapshot_compare(&before, &after, wanted, found, COUNT_OF(found)), used = 0;
+    struct snapshot_changes all = snapshot_compare(&before, &after, wanted);
+    const struct snapshot_change *found = all.items;
+    size_t used = 0;
     text[0] = '\0';
-    for (size_t i = 0; i < count && i < COUNT_OF(found); i++) {
+    for (size_t i = 0; i < all.count; i++) {
         const char *what = found[i].what == DEFINITION_FILE_CREATE   ? "create"
                            : found[i].what == DEFINITION_FILE_CHANGE ? "change"
                            : found[i].what == DEFINITION_FILE_REMOVE ? "remove"
@@ -62,6 +63,7 @@ static const char *changes(const char *pattern, uint32_t wanted)
         used +=
             (size_t)snprintf(text + used, sizeof text - used, "%s%s %s", i ? ", " : "", what, found[i].name);
     }
+    free(all.items);
     snapshot_deinit(&before);
     before = after;
     return text;
@@ -128,16 +130,17 @@ static void a_path_may_be_one_file(void **state)
 {
     (void)state;
     struct snapshot none, some;
-    struct snapshot_change change;
     char path[80];
     snprintf(path, sizeof path, "%s/one", folder);
     snapshot_take(path, NULL, &none);
     assert_int_equal(none.count, 0);
     write_file("one", "1");
     snapshot_take(path, NULL, &some);
-    assert_int_equal(snapshot_compare(&none, &some, DEFINITION_FILE_ALL, &change, 1), 1);
-    assert_int_equal(change.what, DEFINITION_FILE_CREATE);
-    assert_string_equal(change.name, "");
+    struct snapshot_changes found = snapshot_compare(&none, &some, DEFINITION_FILE_ALL);
+    assert_int_equal(found.count, 1);
+    assert_int_equal(found.items[0].what, DEFINITION_FILE_CREATE);
+    assert_string_equal(found.items[0].name, "");
+    free(found.items);
     snapshot_deinit(&some);
     snapshot_deinit(&none);
 }

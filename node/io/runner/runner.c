@@ -18,7 +18,6 @@
 #include "node/io/runner/exec/descendants.h"
 #include "node/io/runner/exec/spawn.h"
 #include "node/io/runner/runner_state.h"
-#include "node/io/runner/service.h"
 #include "node/io/store/ballast.h"
 
 // --- starting ----------------------------------------------------------------
@@ -198,7 +197,7 @@ static void stop(struct runner *runner)
     runner->is_stopping = true;
     runner->stop_at_ms = clock_now_ms() + RUNNER_STOP_MS;
     snprintf(runner->refuses, sizeof runner->refuses, "the agent is being stopped");
-    service_notify("STOPPING=1");
+    notice_service("STOPPING=1");
     runner_beat(runner);
     stop_runs(runner, FRAME_TERM);
     child_stop(&runner->child, clock_now_ms());
@@ -316,7 +315,7 @@ static void tick(struct runner *runner)
         sync_journal(runner);
     if (!runner->is_ready && runner->child.state == CHILD_UP) {
         runner->is_ready = true;
-        service_notify("READY=1");
+        notice_service("READY=1");
     }
 }
 

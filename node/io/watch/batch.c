@@ -31,13 +31,7 @@ void batch_add(struct batch *batch, const struct snapshot_change *change)
         batch->unnamed++;
         return;
     }
-    struct snapshot_change *item = SORTED_INSERT(batch->items, batch->count, batch->capacity, at);
-    *item = *change;
-}
-
-bool batch_is_empty(const struct batch *batch)
-{
-    return !batch->count;
+    *SORTED_INSERT(batch->items, batch->count, batch->capacity, at) = *change;
 }
 
 void batch_report(const struct batch *batch, struct watch_report *report)

@@ -18,7 +18,6 @@ struct batch {
 void batch_deinit(struct batch *batch); // and is empty again
 // What a file did last counts, but who writes to a file that is new is still making it.
 void batch_add(struct batch *batch, const struct snapshot_change *change);
-bool batch_is_empty(const struct batch *batch);
 // As many as there is room for, by name.
 void batch_report(const struct batch *batch, struct watch_report *report);
 

@@ -35,10 +35,8 @@ static void read_folder(DIR *folder, const char *pattern, struct snapshot *snaps
         bool is_self = strcmp(item->d_name, ".") == 0 || strcmp(item->d_name, "..") == 0;
         if (is_self || (pattern && !name_fits(pattern, item->d_name)))
             continue;
-        if (snapshot->count == SNAPSHOT_COUNT_MAX) {
-            snapshot->is_cut = true;
+        if (snapshot->count == SNAPSHOT_COUNT_MAX)
             return;
-        }
         if (fstatat(dirfd(folder), item->d_name, &status, AT_SYMLINK_NOFOLLOW) == 0)
             add(snapshot, item->d_name, &status);
         else if (errno != ENOENT)
@@ -103,39 +101,32 @@ static bool has_moved(const struct snapshot *here, const struct snapshot *there,
     return false;
 }
 
-struct result {
-    uint32_t wanted;
-    struct snapshot_change *changes;
-    size_t room, count;
-};
-
-static void note(struct result *result, uint32_t what, const char *name)
+static void note(struct snapshot_changes *changes, uint32_t what, const char *name)
 {
-    if (!(result->wanted & what))
+    if (!what)
         return;
-    if (result->count < result->room) {
-        result->changes[result->count].what = what;
-        snprintf(result->changes[result->count].name, NAME_MAX + 1, "%s", name);
-    }
-    result->count++;
+    struct snapshot_change *change = APPEND(changes->items, changes->count, changes->capacity);
+    change->what = what;
+    snprintf(change->name, sizeof change->name, "%s", name);
 }
 
-size_t snapshot_compare(const struct snapshot *before, const struct snapshot *after, uint32_t wanted,
-                        struct snapshot_change *changes, size_t room)
+struct snapshot_changes snapshot_compare(const struct snapshot *before, const struct snapshot *after,
+                                         uint32_t wanted)
 {
-    struct result result = {.wanted = wanted, .changes = changes, .room = room};
+    struct snapshot_changes changes = {0};
     for (size_t i = 0; i < after->count; i++) {
         const struct snapshot_entry *now = &after->entries[i], *was = find(before, now);
         if (!was)
-            note(&result, has_moved(after, before, now) ? DEFINITION_FILE_MOVE : DEFINITION_FILE_CREATE,
+            note(&changes,
+                 wanted & (has_moved(after, before, now) ? DEFINITION_FILE_MOVE : DEFINITION_FILE_CREATE),
                  now->name);
         else if (has_changed(was, now))
-            note(&result, DEFINITION_FILE_CHANGE, now->name);
+            note(&changes, wanted & DEFINITION_FILE_CHANGE, now->name);
     }
     for (size_t i = 0; i < before->count; i++) {
         const struct snapshot_entry *was = &before->entries[i];
         if (!find(after, was) && !has_moved(before, after, was))
-            note(&result, DEFINITION_FILE_REMOVE, was->name);
+            note(&changes, wanted & DEFINITION_FILE_REMOVE, was->name);
     }
-    return result.count;
+    return changes;
 }

@@ -26,7 +26,6 @@ struct snapshot {
     size_t count, capacity;
     dev_t device; // of the folder itself; 0: there is none
     ino_t inode;
-    bool is_cut; // more entries than the bound
     int problem; // errno: why it cannot be looked at, or not at all that is in it; 0: nothing is in the way
 };
 
@@ -35,13 +34,18 @@ struct snapshot_change {
     char name[NAME_MAX + 1]; // moved: where it is now
 };
 
+struct snapshot_changes {
+    struct snapshot_change *items; // owned
+    size_t count, capacity;
+};
+
 // What is there now. A path that does not exist is an empty snapshot. `pattern` NULL: all names.
 void snapshot_take(const char *path, const char *pattern, struct snapshot *ret);
 void snapshot_deinit(struct snapshot *snapshot); // safe on a zeroed one
 
-// The changes from one to the other among those in `wanted` (bits), at most `room`; returns how many there
-// are in all. A file that has another name now was moved.
-size_t snapshot_compare(const struct snapshot *before, const struct snapshot *after, uint32_t wanted,
-                        struct snapshot_change *changes, size_t room);
+// The changes from one to the other among those in `wanted` (bits). A file that has another name now was
+// moved.
+struct snapshot_changes snapshot_compare(const struct snapshot *before, const struct snapshot *after,
+                                         uint32_t wanted);
 
 #endif

@@ -48,14 +48,12 @@ static void look(struct watch *watch, uint64_t now_ms)
     struct snapshot now;
     snapshot_take(watch->path, watch->pattern, &now);
     follow(watch, &now);
-    size_t room = watch->seen.count + now.count;
-    struct snapshot_change *changes = base_alloc(room + 1, sizeof *changes);
-    size_t count = snapshot_compare(&watch->seen, &now, watch->wanted, changes, room);
-    for (size_t i = 0; i < count; i++)
-        batch_add(&watch->pending, &changes[i]);
-    if (count)
+    struct snapshot_changes changes = snapshot_compare(&watch->seen, &now, watch->wanted);
+    for (size_t i = 0; i < changes.count; i++)
+        batch_add(&watch->pending, &changes.items[i]);
+    if (changes.count)
         watch->changed_ms = now_ms;
-    free(changes);
+    free(changes.items);
     snapshot_deinit(&watch->seen);
     watch->seen = now;
 }
@@ -71,7 +69,7 @@ static uint64_t ready_ms(const struct watch *watch)
 static bool tell(struct watch *watch, uint64_t now_ms)
 {
     struct watch_report report = {0};
-    if (batch_is_empty(&watch->pending) || now_ms < ready_ms(watch))
+    if (!watch->pending.count || now_ms < ready_ms(watch))
         return true;
     batch_report(&watch->pending, &report);
     batch_deinit(&watch->pending);
@@ -111,7 +109,7 @@ static bool rest(struct watch *watch, uint64_t now_ms)
     uint64_t wait_ms = WATCH_LOOK_MS;
     char news[4096];
     struct pollfd ready[2] = {{.fd = STDOUT_FILENO}, {.fd = watch->inotify, .events = POLLIN}};
-    if (!batch_is_empty(&watch->pending))
+    if (watch->pending.count)
         wait_ms = MIN_OF(wait_ms, ready_ms(watch) > now_ms ? ready_ms(watch) - now_ms : 0);
     if (poll(ready, 2, (int)wait_ms) > 0 && ready[0].revents & (POLLERR | POLLHUP))
         return true;
@@ -120,18 +118,13 @@ static bool rest(struct watch *watch, uint64_t now_ms)
     return false;
 }
 
-static uint64_t number(const char *text)
-{
-    return strtoull(text, NULL, 10);
-}
-
 int watch_main(const char *const arguments[WATCH_ARGUMENT_COUNT])
 {
     struct watch watch = {.path = arguments[0],
                           .pattern = arguments[1][0] ? arguments[1] : NULL,
-                          .wanted = (uint32_t)number(arguments[2]),
-                          .quiet_ms = number(arguments[3]),
-                          .throttle_ms = number(arguments[4]),
+                          .wanted = (uint32_t)strtoull(arguments[2], NULL, 10),
+                          .quiet_ms = strtoull(arguments[3], NULL, 10),
+                          .throttle_ms = strtoull(arguments[4], NULL, 10),
                           .inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC)};
     signal(SIGPIPE, SIG_IGN);
     if (!watch.quiet_ms)
