@@ -1,7 +1,6 @@
 #include "node/io/control_server.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 

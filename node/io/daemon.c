@@ -21,7 +21,6 @@
 #include "node/io/notice.h"
 #include "node/io/output.h"
 #include "node/io/perform.h"
-#include "node/io/ports.h"
 #include "node/io/runner/disk/agent_keys.h"
 #include "node/io/runner/sandbox/child.h"
 #include "node/io/runner/sandbox/confine.h"
@@ -361,7 +360,7 @@ static void boot(struct daemon *daemon, const struct agent_keys *keys, uint64_t 
     boot->built_ms = KATYDID_BUILT_S * INT64_C(1000);
     boot->seeds = seeds;
     boot->seed_count = options->seed_count +
-                       ports_load_seeds(CHILD_NET_FD, seeds + options->seed_count, LIMIT_ADDRESS_COUNT_MAX);
+                       listen_load_seeds(CHILD_NET_FD, seeds + options->seed_count, LIMIT_ADDRESS_COUNT_MAX);
     feed_event(&daemon->feed, &event);
     sodium_memzero(&signer, sizeof signer);
     sodium_memzero(&event, sizeof event);
@@ -412,7 +411,7 @@ static void run(struct daemon *daemon, const struct agent_keys *keys, uint64_t g
                 const struct daemon_options *options)
 {
     say_listening(&daemon->listen);
-    ports_save(CHILD_NET_FD, &options->wish, &daemon->listen);
+    listen_save_ports(CHILD_NET_FD, &options->wish, &daemon->listen);
     uv_signal_start(&daemon->terminate, terminated, SIGTERM);
     uv_prepare_start(&daemon->before_sleep, before_sleep);
     uv_timer_start(&daemon->beat, beat, 0, RUNNER_PEER_BEAT_MS);
@@ -475,7 +474,7 @@ int daemon_main(int argc, char **argv)
         notice_say(EFFECT_WARNING, "the network process is not fully confined: %s", daemon.confined.lacks);
     if (!load_keys(&keys))
         return DAEMON_REFUSED;
-    ports_load(CHILD_NET_FD, &options.wish);
+    listen_load_ports(CHILD_NET_FD, &options.wish);
     int exit_status = start_and_run(&daemon, &keys, &options);
     agent_keys_wipe(&keys);
     return exit_status;

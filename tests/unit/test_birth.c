@@ -1,5 +1,5 @@
 // test_birth.c - the first files of a node, as `init` and `join` leave them for its agent.
-#include "node/io/ports.h"
+#include "node/io/listen.h"
 #include "node/io/store/ballast.h"
 #include "tests/unit/support_birth.h"
 #include "tests/unit/support_store.h"
@@ -104,12 +104,12 @@ static void seeds_are_lines_of_numeric_addresses(void **state)
 {
     (void)state;
     struct address seeds[3];
-    assert_int_equal(ports_load_seeds(dir.net, seeds, 3), 0);
+    assert_int_equal(listen_load_seeds(dir.net, seeds, 3), 0);
     int file = openat(dir.net, "seeds", O_WRONLY | O_CREAT, 0600);
     const char text[] = "127.0.0.1:1\nnot an address\n[::1]\n127.0.0.3:3\n127.0.0.4:4\n";
     assert_int_equal(write(file, text, sizeof text - 1), (ssize_t)sizeof text - 1);
     close(file);
-    assert_int_equal(ports_load_seeds(dir.net, seeds, 3), 3);
+    assert_int_equal(listen_load_seeds(dir.net, seeds, 3), 3);
     assert_int_equal(seeds[0].port, 1);
     assert_int_equal(seeds[1].port, 5289);
     assert_int_equal(seeds[2].port, 3);

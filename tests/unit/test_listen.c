@@ -9,7 +9,6 @@
 #include <cmocka.h>
 
 #include "node/io/daemon_options.h"
-#include "node/io/ports.h"
 #include "node/io/socket.h"
 #include "tests/unit/support_feed.h"
 
@@ -97,16 +96,16 @@ static void ports_are_remembered_and_rubbish_is_not(void **state)
     struct listen_wish wish = wish_for("127.0.0.1:0");
     struct listen_result result = {.bound_count = 1};
     assert_true(address_parse("127.0.0.1:4711", 0, &result.bound[0]));
-    ports_load(folder, &wish);
+    listen_load_ports(folder, &wish);
     assert_int_equal(wish.before_count, 0);
-    ports_save(folder, &wish, &result);
-    ports_load(folder, &wish);
+    listen_save_ports(folder, &wish, &result);
+    listen_load_ports(folder, &wish);
     assert_int_equal(wish.before_count, 1);
     assert_true(address_equal(&wish.before[0], &result.bound[0]));
     int file = openat(folder, "ports", O_WRONLY | O_TRUNC | O_CLOEXEC);
     assert_int_equal(write(file, "what\n", 5), 5);
     close(file);
-    ports_load(folder, &wish);
+    listen_load_ports(folder, &wish);
     assert_int_equal(wish.before_count, 0);
     assert_int_equal(unlinkat(folder, "ports", 0), 0);
     close(folder);

@@ -164,7 +164,7 @@ static void close_all(struct runner *runner)
 
 void runner_sync_soon(struct runner *runner)
 {
-    if (runner->sync_at_ms == UINT64_MAX && journal_is_unsynced(&runner->journal))
+    if (runner->sync_at_ms == UINT64_MAX && runner->journal.log.unsynced)
         runner->sync_at_ms = clock_now_ms() + RUNNER_SYNC_MS;
 }
 

@@ -1,5 +1,4 @@
 // runner_reap.c - ends of commands, of what they left behind, and of what an earlier runner left behind.
-#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>

@@ -183,8 +183,8 @@ static int judge_upstream_time(struct check *check, int64_t ended_ms)
     return 0;
 }
 
-// What comes after other jobs: the ends it is due by were shown, signed by
-// nodes of the fleet, and make the cause it names, recomputed with the functions of the core.
+// What comes after other jobs: the ends it is due by were shown, signed by nodes of the fleet, and make the
+// cause it names, recomputed with the functions of the core.
 //
 // Whether an end is one of a hook, which other hooks do not hear of, is the core's to know: the runner has
 // the definitions of what it starts, not of what that comes after.

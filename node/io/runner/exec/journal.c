@@ -272,11 +272,6 @@ void journal_acknowledge(struct journal *journal, const struct run_id *run)
     buffer_deinit(&out);
 }
 
-bool journal_is_unsynced(const struct journal *journal)
-{
-    return journal->log.unsynced;
-}
-
 int journal_sync(struct journal *journal, int64_t wall_ms)
 {
     // A rewrite that found no room leaves the old file, which is good and only longer.

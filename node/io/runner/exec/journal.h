@@ -51,7 +51,6 @@ void journal_acknowledge(struct journal *journal, const struct run_id *run);
 // for this without need gains nothing: what is not due by our clock does not start.
 int journal_forget_ahead(struct journal *journal, int64_t wall_ms) WARN_UNUSED;
 
-bool journal_is_unsynced(const struct journal *journal);
 // Makes all marks durable; now and then rewrites the file without what is no longer needed.
 int journal_sync(struct journal *journal, int64_t wall_ms) WARN_UNUSED;
 

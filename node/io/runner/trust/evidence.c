@@ -163,6 +163,14 @@ const struct directory_node *evidence_node(const struct evidence *evidence, cons
     return node ? node : directory_find(&evidence->others, id);
 }
 
+const struct directory_node *evidence_find_node(const struct evidence *evidence, const struct node_id *id)
+{
+    const struct directory *directory =
+        node_id_equal(id, &evidence->self) ? &evidence->directory : &evidence->others;
+    const struct directory_node *node = directory_find(directory, id);
+    return node && !node->is_revoked ? node : NULL;
+}
+
 const struct directory_node *evidence_self(const struct evidence *evidence)
 {
     return directory_find(&evidence->directory, &evidence->self);

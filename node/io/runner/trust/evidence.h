@@ -5,7 +5,7 @@
 // node        the records that prove this node's labels and name. Once they are there only an
 //             operator's node record changes them: a network process in wrong hands signs with the
 //             node's key, so what the node's key signs can give it no labels
-// others      the records that prove other nodes, whose word about ends of jobs is shown (evidence_show.c)
+// others      the records that prove other nodes, whose word about ends of jobs is shown (evidence_show)
 // floors      what is in force of each job (floors.h)
 // Definitions, orders, events and others are kept in memory only and asked for again (NEED).
 //

@@ -1,7 +1,6 @@
 #include "node/io/runner/trust/pin.h"
 
 #include <errno.h>
-#include <string.h>
 
 #include "node/io/runner/disk/checked_file.h"
 
