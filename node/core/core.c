@@ -525,8 +525,10 @@ static void step(struct core *core, const struct event *event)
     }
 }
 
-// Stopped or suspended for longer than this: nothing is owned until it is taken anew.
-enum { CORE_GAP_MS = 1500 };
+enum {
+    CORE_GAP_MS = 1500,      // stopped or suspended for longer: nothing is owned until it is taken anew
+    CORE_SUSPEND_MS = 10000, // for longer: the others have given it up, and what they said is stale
+};
 
 static void slept(struct core *core, uint64_t gap_ms)
 {
@@ -535,6 +537,8 @@ static void slept(struct core *core, uint64_t gap_ms)
     story_add(&core->self, NULL, NULL, "was stopped or asleep for %llu ms; takes its jobs anew",
               (unsigned long long)gap_ms);
     takeover_drop_all(&core->takeovers);
+    if (gap_ms > CORE_SUSPEND_MS)
+        peers_renew(&core->net);
     core->fleet.returned_ms = core->self.now_ms;
     core->runs.needs_resume = true;
     fleet_dirty(&core->fleet);

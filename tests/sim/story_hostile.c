@@ -169,6 +169,33 @@ static void who_names_anothers_datagram_key_harms_nobody(void **state)
     expect_theft_is_in_vain(1, 0);
 }
 
+static void a_packet_held_back_over_a_suspend_opens_no_more(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(1, 2, "2026-09-22 10:00:00");
+    struct sim_node *sleeper = sim->nodes[0];
+    struct peers *sender = &sim->nodes[1]->core->net.peers;
+    struct datagram_peer *peer = &peers_find(sender, &sleeper->identity->id)->datagram;
+    struct buffer packets[2] = {{0}}, opened = {0};
+    struct datagram_received received;
+    const struct datagram_nonce nonce = {0};
+    for (size_t i = 0; i < COUNT_OF(packets); i++)
+        assert_int_equal(datagram_seal(&sender->local, peer, bytes_of_text("old"), &packets[i]), 0);
+    for (size_t i = 0; i < COUNT_OF(packets); i++) { // one before it sleeps, one after
+        int outcome = datagram_receive(&sleeper->core->net.peers.local, buffer_view(&packets[i]), &nonce,
+                                       &opened, &received);
+        assert_int_equal(outcome == 0, i == 0);
+        sim_node_sleep(sleeper);
+        sim_run(sim, MINUTES(1));
+        sim_node_wake(sleeper);
+        sim_run(sim, SECONDS(5));
+        assert_true(fleet_is_counted(&sim->nodes[1]->core->fleet, &sleeper->identity->id));
+        buffer_deinit(&packets[i]);
+    }
+    buffer_deinit(&opened);
+    story_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -177,6 +204,7 @@ int main(void)
         cmocka_unit_test(callers_who_say_nothing_are_few),
         cmocka_unit_test(strangers_prevent_no_take_over),
         cmocka_unit_test(who_names_anothers_datagram_key_harms_nobody),
+        cmocka_unit_test(a_packet_held_back_over_a_suspend_opens_no_more),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

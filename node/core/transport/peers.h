@@ -57,6 +57,7 @@ struct peers {
 };
 
 void peers_init(struct net *net, const uint8_t secret[32]); // the X25519 key of this node
+void peers_renew(struct net *net); // after a suspend: what was sealed for this node before opens no more
 void peers_deinit(struct peers *peers);
 struct peers_peer *peers_find(const struct peers *peers, const struct node_id *id); // NULL: no peer
 // Makes the peers those of the directory. False: nothing changed there.
