@@ -291,6 +291,33 @@ static void a_question_that_comes_before_its_definition_waits_for_it(void **stat
     assert_int_equal(answer_to(1).epoch_number, 1);
 }
 
+// Orders are looked up before all else, so the job that is named second is the first with something to say.
+static void a_job_whose_records_do_not_fit_is_not_answered(void **state)
+{
+    (void)state;
+    static const uint8_t filling[60000];
+    const struct definition definition = support_definition("report");
+    struct message_take_job asked[] = {
+        {.job = "main/backup", .life = 1, .epoch_number = 2, .decided_ms = SUPPORT_WALL_MS, .open_count = 1},
+        {.job = "main/report", .life = 1, .epoch_number = 2, .decided_ms = SUPPORT_WALL_MS}};
+    struct buffer body = {0};
+    asked[0].open[0] = (struct message_stretch){SUPPORT_WALL_MS - MINUTE_MS, SUPPORT_WALL_MS};
+    (void)support_room_job(room, &definition);
+    support_room_take(room, support_order(&room->paper, &room->paper.alice, "report", 10));
+    message_take_encode(asked, COUNT_OF(asked), &body);
+    assert_true(takeover_asked(&room->takeovers, &other, buffer_view(&body)));
+    buffer_deinit(&body);
+    const struct takeover_answer *answer = room->takeovers.answers[0];
+    assert_true(answer->queries[0].item == 1 && answer->queries[1].item == 0);
+    for (size_t i = 0; i <= TAKEOVER_ANSWER_SIZE_MAX / sizeof filling; i++) {
+        struct event_row row = {.kind = EVENT_ROW_RESULT, .envelope = bytes_of(filling, sizeof filling)};
+        memcpy(&row.record, &i, sizeof i);
+        assert_true(takeover_row(&room->takeovers, answer->first_query + 1, &row));
+    }
+    settle();
+    assert_string_equal(answer_to(1).job, "main/report");
+}
+
 static void jobs_that_each_node_runs_are_taken_by_nobody(void **state)
 {
     (void)state;
@@ -319,6 +346,7 @@ int main(void)
         TEST(what_runs_here_is_told),
         TEST(a_lower_epoch_is_refused_at_once),
         TEST(a_question_that_comes_before_its_definition_waits_for_it),
+        TEST(a_job_whose_records_do_not_fit_is_not_answered),
         TEST(jobs_that_each_node_runs_are_taken_by_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -382,12 +382,15 @@ static struct takeover_answer *find_query(struct takeovers *takeovers, uint64_t 
     return NULL;
 }
 
-// The first job with something to say always fits, or nobody could ever take it.
+// The job that was looked up first is never left out, or nobody could ever take it. It has room beyond what
+// the others may fill.
 static bool has_room(struct takeover_answer *answer, const struct takeover_query *query, size_t size)
 {
-    if (answer->records_size + size <= TAKEOVER_ANSWER_SIZE_MAX)
+    bool is_first = query->item == answer->queries[0].item;
+    if (answer->records_size + size <=
+        TAKEOVER_ANSWER_SIZE_MAX + (is_first ? TAKEOVER_ANSWER_SIZE_MAX / 2 : 0))
         return true;
-    answer->items[query->item].is_left_out = query->item > answer->queries[0].item;
+    answer->items[query->item].is_left_out = !is_first;
     return false;
 }
 
