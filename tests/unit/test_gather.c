@@ -166,6 +166,27 @@ static void the_run_that_decides_is_the_same_whatever_came_first(void **state)
     history_deinit(&other);
 }
 
+static void the_reason_is_the_same_whatever_came_first(void **state)
+{
+    (void)state;
+    for (int first = 0; first < 2; first++) {
+        struct history gather = {0};
+        for (int i = 0; i < 2; i++) {
+            struct event_row row = {.kind = EVENT_ROW_VERDICT, .signer = i == first ? anna : bert};
+            row.is.verdict = (struct ledger_verdict){.occurrence = occurrence_at(SECOND_MS),
+                                                     .last_due_ms = SECOND_MS,
+                                                     .count = 1,
+                                                     .status = LEDGER_MISSED,
+                                                     .at_ms = i == first ? 5000 : 9000,
+                                                     .reason = i == first ? "earlier" : "later"};
+            history_row(&gather, &row, &row.signer);
+        }
+        assert_string_equal(gather.items[0].reason, "later");
+        assert_int_equal(history_copy_count(&gather.items[0]), 2);
+        history_deinit(&gather);
+    }
+}
+
 static void another_job_is_another_matter(void **state)
 {
     (void)state;
@@ -317,6 +338,7 @@ int main(void)
         cmocka_unit_test(stretches_of_two_judges_become_one_row_a_due_time),
         cmocka_unit_test(a_known_trigger_says_where_the_pieces_begin),
         cmocka_unit_test(the_run_that_decides_is_the_same_whatever_came_first),
+        cmocka_unit_test(the_reason_is_the_same_whatever_came_first),
         cmocka_unit_test(another_job_is_another_matter),
         cmocka_unit_test(a_range_is_a_row_a_due_time_each_with_its_own_times),
         cmocka_unit_test(a_due_time_of_a_range_that_also_ran_elsewhere_is_doubled),

@@ -66,12 +66,15 @@ static uint64_t bit_of(struct history *gather, const struct node_id *source)
     return UINT64_C(1) << at;
 }
 
+// Of two records of one rank the later tells, whichever disk answered first.
 static void note_claim(struct history_run *run, const struct event_row *row, uint64_t holder)
 {
+    run->claim_holders |= holder;
+    if (row->is.claim.at_ms < run->claimed_ms)
+        return;
     run->owner = row->signer;
     run->executor = row->is.claim.executor;
     run->claimed_ms = row->is.claim.at_ms;
-    run->claim_holders |= holder;
 }
 
 static void note_result(struct history_run *run, const struct event_row *row, uint32_t index, uint64_t holder)
@@ -80,6 +83,8 @@ static void note_result(struct history_run *run, const struct event_row *row, ui
     if (result->status < run->status)
         return;
     run->result_holders = result->status > run->status ? holder : run->result_holders | holder;
+    if (result->status == run->status && ledger_result_ended_ms(result, index) < run->ended_ms)
+        return;
     run->executor = row->signer;
     run->started_ms = ledger_result_started_ms(result, index);
     run->ended_ms = ledger_result_ended_ms(result, index);
@@ -99,6 +104,8 @@ static void note_verdict(struct history *gather, const struct event_row *row, ui
     if (verdict->status < due->verdict)
         return;
     due->verdict_holders = verdict->status > due->verdict ? holder : due->verdict_holders | holder;
+    if (verdict->status == due->verdict && verdict->at_ms < due->at_ms)
+        return;
     due->verdict = verdict->status;
     due->judge = row->signer;
     due->last_due_ms = verdict->last_due_ms;
