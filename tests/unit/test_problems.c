@@ -83,6 +83,19 @@ static void a_job_that_went_wrong_is_told_until_it_goes_well(void **state)
     none();
 }
 
+static void the_longest_name_stands_whole_in_the_advice(void **state)
+{
+    (void)state;
+    char name[NAME_JOB_ROOM] = "", advice[2 * NAME_JOB_ROOM];
+    struct job *job = job_called("backup");
+    const char *own = job->name;
+    job->name = memset(name, 'x', sizeof name - 1);
+    snprintf(advice, sizeof advice, "`katydid why %s`", name);
+    jobs_note_last(&job->last, LEDGER_FAILED, SUPPORT_WALL_MS);
+    one("failed", advice);
+    job->name = own;
+}
+
 static void jobs_that_share_a_problem_share_a_line(void **state)
 {
     (void)state;
@@ -220,6 +233,7 @@ int main(void)
         SUPPORT_ROOM_TEST(while_all_is_well_nothing_is_said),
         SUPPORT_ROOM_TEST(a_dead_node_is_named_with_how_to_let_go_of_it),
         SUPPORT_ROOM_TEST(a_job_that_went_wrong_is_told_until_it_goes_well),
+        SUPPORT_ROOM_TEST(the_longest_name_stands_whole_in_the_advice),
         SUPPORT_ROOM_TEST(jobs_that_share_a_problem_share_a_line),
         SUPPORT_ROOM_TEST(a_problem_that_names_its_command_gets_no_other),
         SUPPORT_ROOM_TEST(of_many_the_last_line_says_how_many_more),

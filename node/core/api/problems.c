@@ -273,7 +273,7 @@ static void find_failures(const struct api *api, uint64_t asked_ms, struct found
         if (!job->row || job->is_paused || jobs_complaint(api->jobs, job) || !(is_told || is_own))
             continue;
         const char *name = name_short_job(job->name);
-        add_problem(found, "job %.100s: %s; `katydid why %.100s`", name,
+        add_problem(found, "job %s: %s; `katydid why %s`", name,
                     ledger_status_text(is_own ? job->last.status : job->told.status), name);
     }
 }
