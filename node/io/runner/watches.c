@@ -18,14 +18,20 @@ void watches_init(struct watches *watches)
     *watches = (struct watches){.ready = epoll_create1(EPOLL_CLOEXEC)};
 }
 
-static void end(struct watches_item *item)
+// Its process stays known until it is reaped: that counts as a death.
+static void cut_off(struct watches_item *item)
 {
     if (item->pid)
         kill(item->pid, SIGKILL);
     if (item->output >= 0)
         close(item->output); // which takes it out of the epoll set
-    item->pid = 0;
     item->output = -1;
+}
+
+static void end(struct watches_item *item)
+{
+    cut_off(item);
+    item->pid = 0;
 }
 
 void watches_deinit(struct watches *watches)
@@ -280,7 +286,7 @@ void watches_read(struct runner *runner)
         else if (size == (ssize_t)sizeof report)
             take_report(runner, item, &report);
         else if (item->output >= 0 && (size >= 0 || errno != EAGAIN))
-            end(item); // it ended, or talks nonsense
+            cut_off(item); // it ended, or talks nonsense
     }
 }
 
