@@ -92,14 +92,13 @@ static bool write_line(const char *line, size_t size)
 
 void notice_say(enum effect_level level, const char *format, ...)
 {
-    static unsigned long long left_out;
+    static _Atomic unsigned left_out; // threads say things too
     char text[NOTICE_SIZE_MAX], line[NOTICE_SIZE_MAX];
     FORMAT_TEXT(text, format);
     if (!write_line(line, notice_format(level, is_journal(), text, line))) {
         left_out++;
     } else if (left_out) {
-        snprintf(text, sizeof text, "%llu lines before this one were left out: nobody read the log",
-                 left_out);
+        snprintf(text, sizeof text, "%u lines before this one were left out: nobody read the log", left_out);
         if (write_line(line, notice_format(EFFECT_WARNING, is_journal(), text, line)))
             left_out = 0;
     }
