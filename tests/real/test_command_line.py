@@ -266,6 +266,7 @@ class CommandLine(story.Story):
 
     def test_a_pause_with_an_end_ends(self):
         self.one.add("beat", "--every", "1s", "--", "true")
+        self.assertNotIn("no time at all", self.one.run("pause", "beat", "--for", "5x", status=fleet.USAGE).stderr)
         self.one.run("pause", "beat", "--for", "2s", "--note", "a short one")
         self.assertEqual(self.one.ask("show", "beat")["pauses"][0]["note"], "a short one")
         fleet.wait_until(lambda: not self.one.ask("show", "beat")["paused"], 20, "the pause ends")

@@ -45,9 +45,10 @@ static int read_end(const struct command_line *line, int64_t *ret_until_ms)
         return option_future(line, "until", ret_until_ms);
     if (command_line_has(line, "until"))
         return print_usage("--until and --for together; choose one");
-    if (!duration_parse(length, &length_ms, &error) || length_ms == 0)
-        return print_usage("--for %s: %s", length,
-                           length_ms ? error.text : "no time at all; write a duration like 90s or 5m");
+    if (!duration_parse(length, &length_ms, &error))
+        return print_usage("--for %s: %s", length, error.text);
+    if (length_ms == 0)
+        return print_usage("--for %s: no time at all; write a duration like 90s or 5m", length);
     *ret_until_ms = clock_wall_ms() + (int64_t)length_ms;
     return COMMAND_DONE;
 }

@@ -133,7 +133,7 @@ static void print_grid(struct list *list)
     grid_init(&grid, headings + list->has_job, count - list->has_job);
     list->id_size = distinct_size(list);
     for (size_t i = 0; i < list->count; i++)
-        list->has_seconds |= (list->rows[i].due_ms / 1000 | list->rows[i].last_due_ms / 1000) % 60 != 0;
+        list->has_seconds |= list->rows[i].due_ms / 1000 % 60 || list->rows[i].last_due_ms / 1000 % 60;
     for (size_t i = 0; i < list->count; i++)
         add_row(list, &list->rows[i], &grid);
     if (list->count)

@@ -1,7 +1,7 @@
 // diff.h - which lines two texts do not share.
 //
 // Source: the longest common subsequence by dynamic programming (Wagner & Fischer 1974); job definitions
-// are short, so its square cost does not matter. Beyond DIFF_LINE_COUNT_MAX lines all are shown as changed.
+// are short, so its square cost does not matter. None has DIFF_LINE_COUNT_MAX lines; more are not looked at.
 #ifndef NODE_CLI_JOB_DIFF_H
 #define NODE_CLI_JOB_DIFF_H
 
