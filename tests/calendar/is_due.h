@@ -1,21 +1,24 @@
-// is_due.h - is an instant a due time of a bare calendar? Asked as trigger_is_due does: it is the next one.
+// is_due.h - is an instant a due time of a bare calendar? Where that is simple, worked out without the
+// function that is tested.
 #ifndef TESTS_CALENDAR_IS_DUE_H
 #define TESTS_CALENDAR_IS_DUE_H
 
 #include "node/core/calendar/at.h"
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/every.h"
+#include "proto/limits.h"
 
 static inline bool at_is_due(const struct at *at, int64_t due_ms)
 {
-    int64_t next_ms;
-    return due_ms >= 0 && at_next(at, due_ms - 1, &next_ms) && next_ms == due_ms;
+    for (size_t i = 0; i < at->count; i++)
+        if (at->instants_ms[i] == due_ms)
+            return true;
+    return false;
 }
 
 static inline bool every_is_due(const struct every *every, int64_t due_ms)
 {
-    int64_t next_ms;
-    return due_ms >= 0 && every_next(every, due_ms - 1, &next_ms) && next_ms == due_ms;
+    return due_ms >= 0 && due_ms <= LIMIT_WALL_MS_MAX && due_ms % every->period_ms == every->phase_ms;
 }
 
 static inline bool cron_is_due(const struct cron *cron, const struct zone *zone, struct trigger_rules rules,
