@@ -412,19 +412,11 @@ bool probe_stream_acked(struct probe *probe, const struct node_id *from, uint32_
     return false;
 }
 
-static bool was_asked(const struct probe_pending *pending, const struct node_id *helper)
-{
-    for (size_t i = 0; i < pending->helper_count; i++)
-        if (node_id_equal(&pending->helpers[i], helper))
-            return true;
-    return false;
-}
-
 bool probe_relayed(struct probe *probe, const struct node_id *from, uint32_t sequence,
                    struct node_id *ret_target)
 {
     struct probe_pending *pending = find_sequence(probe, sequence);
-    if (!pending || !was_asked(pending, from))
+    if (!pending || !node_id_is_among(from, pending->helpers, pending->helper_count))
         return false;
     *ret_target = pending->target;
     pending_drop(probe, pending);
@@ -434,7 +426,7 @@ bool probe_relayed(struct probe *probe, const struct node_id *from, uint32_t seq
 void probe_nacked(struct probe *probe, const struct node_id *from, uint32_t sequence, struct bytes suspicion)
 {
     struct probe_pending *pending = find_sequence(probe, sequence);
-    if (!pending || !was_asked(pending, from) || !suspicion.size ||
+    if (!pending || !node_id_is_among(from, pending->helpers, pending->helper_count) || !suspicion.size ||
         pending->suspicion_count == COUNT_OF(pending->suspicions))
         return;
     struct buffer *kept = &pending->suspicions[pending->suspicion_count++];

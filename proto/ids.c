@@ -65,3 +65,11 @@ struct node_id node_id_of(const struct public_key *key)
     memcpy(id.b, hash.b, sizeof id.b);
     return id;
 }
+
+bool node_id_is_among(const struct node_id *id, const struct node_id *list, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (node_id_equal(&list[i], id))
+            return true;
+    return false;
+}

@@ -88,6 +88,8 @@ static inline bool node_id_is_zero(const struct node_id *id)
     return node_id_equal(id, &(const struct node_id){{0}});
 }
 
+bool node_id_is_among(const struct node_id *id, const struct node_id *list, size_t count);
+
 static inline bool hash_equal(const struct hash *a, const struct hash *b)
 {
     return memcmp(a, b, sizeof *a) == 0;

@@ -45,9 +45,8 @@ static const struct members_node *find_met(const struct api *api)
         const struct members_node *node = members->nodes[i];
         if (members_is_self(members, node) || !members_is_counted(node) || node->is_behind)
             continue;
-        for (size_t k = 0; k < api->net->discovery.wanted_count; k++)
-            if (address_equal(&node->reached, &api->net->discovery.wanted[k]))
-                return node;
+        if (address_is_among(&node->reached, api->net->discovery.wanted, api->net->discovery.wanted_count))
+            return node;
     }
     return NULL;
 }

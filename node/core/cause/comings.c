@@ -23,15 +23,10 @@ void comings_deinit(struct comings *comings)
     *comings = (struct comings){0};
 }
 
-static int compare(const void *element, const void *id)
-{
-    return id_compare(&((const struct comings_node *)element)->id, id, sizeof(struct node_id));
-}
-
 static struct comings_node *get(struct comings *comings, const struct node_id *id, enum comings_state first)
 {
     size_t at;
-    if (sorted_find(SORTED(comings->nodes, comings->node_count, compare), id, &at))
+    if (sorted_find(SORTED(comings->nodes, comings->node_count, sorted_by_node), id, &at))
         return &comings->nodes[at];
     struct comings_node *added =
         SORTED_INSERT(comings->nodes, comings->node_count, comings->node_capacity, at);
@@ -59,7 +54,7 @@ static void note(struct causes *causes, enum definition_member_change kind, cons
     if (comings_find(causes, &change.cause))
         return;
     if (comings->change_count == COMINGS_COUNT_MAX)
-        memmove(comings->changes, comings->changes + 1, --comings->change_count * sizeof *comings->changes);
+        SORTED_REMOVE(comings->changes, comings->change_count, 0);
     *APPEND(comings->changes, comings->change_count, comings->change_capacity) = change;
     causes_look_at(causes, causes->self->now_ms);
 }

@@ -31,7 +31,7 @@ enum {
 enum comings_state { COMINGS_UNKNOWN, COMINGS_IN, COMINGS_OUT };
 
 struct comings_node {
-    struct node_id id;
+    struct node_id id; // first, for sorted_by_node
     enum comings_state state;
     uint64_t generation, incarnation; // when it went out; 0: it was never in
 };

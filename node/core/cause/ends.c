@@ -17,6 +17,7 @@
 #include "node/core/self/self.h"
 #include "proto/frame.h"
 #include "proto/name.h"
+#include "proto/sorted.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -101,7 +102,7 @@ static void remove_first(struct ends *ends)
 {
     ends->size -= ends->items[0]->envelope.size;
     item_free(ends->items[0]);
-    memmove(ends->items, ends->items + 1, --ends->count * sizeof(struct ends_item *));
+    SORTED_REMOVE(ends->items, ends->count, 0);
 }
 
 // The last end of a job stays, for those who want the latest of several.
@@ -206,10 +207,8 @@ struct holders {
 
 static void add_holder(struct holders *holders, const struct node_id *id)
 {
-    for (size_t i = 0; i < holders->count; i++)
-        if (node_id_equal(&holders->ids[i], id))
-            return;
-    *APPEND(holders->ids, holders->count, holders->capacity) = *id;
+    if (!node_id_is_among(id, holders->ids, holders->count))
+        *APPEND(holders->ids, holders->count, holders->capacity) = *id;
 }
 
 // A job that runs on each node is owned by each.

@@ -72,9 +72,7 @@ void answer_end(struct answers *answers, struct answer *answer)
     for (size_t i = 0; i < answers->count; i++) {
         if (answers->items[i] != answer)
             continue;
-        memmove(&answers->items[i], &answers->items[i + 1],
-                (answers->count - i - 1) * sizeof(struct answer *));
-        answers->count--;
+        SORTED_REMOVE(answers->items, answers->count, i);
         break;
     }
     if (answer->query)

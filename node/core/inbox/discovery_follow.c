@@ -20,14 +20,6 @@
 
 #include <string.h>
 
-static bool is_among(const struct address *address, const struct address *addresses, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (address_equal(address, &addresses[i]))
-            return true;
-    return false;
-}
-
 // Who is well known where it is only looks for others; and an echo of an old beacon is worth nothing.
 static bool is_needed(const struct core *core, const struct beacon *beacon, const struct address *from)
 {
@@ -63,7 +55,7 @@ void discovery_heard(struct core *core, const struct address *from, struct bytes
         discovery->answered_count == DISCOVERY_ANSWER_COUNT_MAX)
         return;
     discovery->answered_count++;
-    if (is_own && is_among(from, core->self.addresses, core->self.address_count))
+    if (is_own && address_is_among(from, core->self.addresses, core->self.address_count))
         return;
     if (is_own)
         twin_called(core, from);
@@ -89,7 +81,7 @@ void discovery_moved(struct core *core, const struct address *addresses, size_t 
     struct self *self = &core->self;
     bool has_left = false;
     for (size_t i = 0; i < self->address_count; i++)
-        has_left |= !is_among(&self->addresses[i], addresses, count);
+        has_left |= !address_is_among(&self->addresses[i], addresses, count);
     self->address_count = MIN_OF(count, (size_t)LIMIT_ADDRESS_COUNT_MAX);
     memcpy(self->addresses, addresses, self->address_count * sizeof *addresses);
     say_where(core);

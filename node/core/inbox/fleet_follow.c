@@ -73,10 +73,7 @@ static void tell_gossip(struct core *core)
     const struct hash parts[] = {table_fingerprint(&core->self.table),
                                  directory_fingerprint(&core->self.directory),
                                  event_set_fingerprint(&core->self.events)};
-    struct hasher hasher;
-    hasher_start(&hasher, "katydid-both-1");
-    hasher_add(&hasher, parts, sizeof parts);
-    struct hash both = hasher_finish(&hasher);
+    struct hash both = hash_tagged("katydid-both-1", bytes_of(parts, sizeof parts));
     struct packet_fingerprint fingerprint;
     memcpy(fingerprint.b, both.b, sizeof fingerprint.b);
     gossip_set_table(fleet->gossip, &fingerprint);

@@ -53,8 +53,7 @@ struct past_item *past_find(struct past *past, const char *job, uint64_t life, u
 
 void past_remove(struct past *past, struct past_item *item)
 {
-    size_t at = (size_t)(item - past->items);
-    memmove(item, item + 1, (--past->count - at) * sizeof *item);
+    SORTED_REMOVE(past->items, past->count, (size_t)(item - past->items));
 }
 
 // By then it had ended: something of a later life was signed.

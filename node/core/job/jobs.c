@@ -122,8 +122,7 @@ static void forget(struct jobs *jobs, struct job *job)
     size_t at = position(jobs, job->name, &found);
     assert(found && !job->follows);
     assert(jobs->by_index[job->index] == job);
-    memmove(&jobs->items[at], &jobs->items[at + 1], (jobs->count - at - 1) * sizeof(struct job *));
-    jobs->count--;
+    SORTED_REMOVE(jobs->items, jobs->count, at);
     jobs->by_index[job->index] = NULL;
     jobs->free_index = MIN_OF(jobs->free_index, (size_t)job->index);
     heap_remove(&jobs->due, job->index);

@@ -16,14 +16,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool is_without(const struct node_id *id, const struct node_id *without, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (node_id_equal(&without[i], id))
-            return true;
-    return false;
-}
-
 bool owner_trusts_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id)
 {
     return !job->needs_clock || fleet_trusts_clock(jobs->fleet, id, job->max_clock_error_ms);
@@ -101,7 +93,7 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
         struct candidate candidate = {.class = class_of(job, &reach, node)};
         bool is_beaten =
             first.count == OWNER_KEEPER_COUNT && candidate.class > first.items[first.count - 1].class;
-        if (is_beaten || is_without(&node->rank.id, without, without_count))
+        if (is_beaten || node_id_is_among(&node->rank.id, without, without_count))
             continue;
         candidate.place = rendezvous_draw(&key, &node->rank);
         jobs->self->effort.scores++;

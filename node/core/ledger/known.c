@@ -203,7 +203,7 @@ void known_remove(struct known *known, const struct known_key *key)
     if (!find(known, key, &at))
         return;
     free(known->items[at].attempts);
-    memmove(&known->items[at], &known->items[at + 1], (--known->count - at) * sizeof *known->items);
+    SORTED_REMOVE(known->items, known->count, at);
 }
 
 size_t known_count_of(const struct known *known, const struct node_id *node)

@@ -74,8 +74,7 @@ void takeover_remember(struct takeovers *takeovers, struct job *job)
     if (takeovers->promises[at].life == job->life)
         tenure_begin(&job->tenure, &takeovers->promises[at].epoch);
     if (takeovers->promises[at].life <= job->life)
-        memmove(&takeovers->promises[at], &takeovers->promises[at + 1],
-                (--takeovers->promise_count - at) * sizeof *takeovers->promises);
+        SORTED_REMOVE(takeovers->promises, takeovers->promise_count, at);
 }
 
 void takeover_load(struct takeovers *takeovers, const char *key, struct bytes value)

@@ -162,14 +162,6 @@ bool anti_entropy_are_made(struct ledger *ledger)
 
 // --- asking ---
 
-static bool keeps(const struct anti_entropy_job *job, const struct node_id *id)
-{
-    for (size_t i = 0; i < job->keeper_count; i++)
-        if (node_id_equal(&job->keepers[i], id))
-            return true;
-    return false;
-}
-
 static void ask_peer(struct ledger *ledger, const struct anti_entropy_peer *peer)
 {
     const struct anti_entropy_page *page = &ledger->anti_entropy.page;
@@ -178,7 +170,7 @@ static void ask_peer(struct ledger *ledger, const struct anti_entropy_peer *peer
     compare.jobs = base_alloc(page->job_count, sizeof *compare.jobs);
     for (size_t i = 0; i < page->job_count; i++) {
         const struct anti_entropy_job *job = &page->jobs[i];
-        if (!keeps(job, &peer->id))
+        if (!node_id_is_among(&peer->id, job->keepers, job->keeper_count))
             continue;
         struct message_compare_job *asked = &compare.jobs[compare.count++];
         asked->index = (uint16_t)i;
@@ -247,7 +239,9 @@ static void read_differing(struct ledger *ledger, struct anti_entropy_peer *peer
 {
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
     struct anti_entropy_job *job = compared->index < page->job_count ? &page->jobs[compared->index] : NULL;
-    uint8_t windows = job && keeps(job, &peer->id) ? count_differing(&job->windows, &compared->windows) : 0;
+    uint8_t windows = job && node_id_is_among(&peer->id, job->keepers, job->keeper_count)
+                          ? count_differing(&job->windows, &compared->windows)
+                          : 0;
     if (!windows)
         return;
     const struct anti_entropy_look look = {

@@ -95,11 +95,6 @@ void anti_entropy_settled_add(struct anti_entropy_settled *settled, const char *
     settled->items[at] = (struct anti_entropy_settled_job){name, *keepers};
 }
 
-static void remove_at(struct anti_entropy_settled *settled, size_t at)
-{
-    memmove(&settled->items[at], &settled->items[at + 1], (--settled->count - at) * sizeof *settled->items);
-}
-
 bool anti_entropy_settled_forget_others(struct anti_entropy_settled *settled, const char *job,
                                         const struct anti_entropy_settled_keepers *keepers)
 {
@@ -107,7 +102,7 @@ bool anti_entropy_settled_forget_others(struct anti_entropy_settled *settled, co
     if (!find(settled, name_key(job), &at) ||
         anti_entropy_settled_equal(&settled->items[at].keepers, keepers))
         return false;
-    remove_at(settled, at);
+    SORTED_REMOVE(settled->items, settled->count, at);
     return true;
 }
 
@@ -118,7 +113,7 @@ bool anti_entropy_settled_forget_of_other(struct anti_entropy_settled *settled, 
     if (!find(settled, name_key(job), &at) ||
         anti_entropy_settled_is_keeper(&settled->items[at].keepers, node))
         return false;
-    remove_at(settled, at);
+    SORTED_REMOVE(settled->items, settled->count, at);
     return true;
 }
 

@@ -15,6 +15,7 @@
 #include "proto/envelope.h"
 #include "proto/ids.h"
 #include "proto/message.h"
+#include "proto/sorted.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -47,8 +48,7 @@ void provisional_tell(struct ledger *ledger, enum envelope_kind kind, struct byt
 static void remove_item(struct provisional *provisional, size_t at)
 {
     buffer_deinit(&provisional->items[at].envelope);
-    memmove(&provisional->items[at], &provisional->items[at + 1],
-            (--provisional->count - at) * sizeof *provisional->items);
+    SORTED_REMOVE(provisional->items, provisional->count, at);
 }
 
 static void write_item(struct ledger *ledger, size_t at)

@@ -10,6 +10,7 @@
 #include "proto/bytes.h"
 #include "proto/ids.h"
 #include "proto/message.h"
+#include "proto/sorted.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -32,21 +33,13 @@ void replication_deinit(struct replication *replication)
 static void remove_item(struct replication *keep, size_t at)
 {
     item_free(&keep->items[at]);
-    memmove(&keep->items[at], &keep->items[at + 1], (--keep->count - at) * sizeof *keep->items);
-}
-
-static bool is_among(const struct node_id *holders, size_t count, const struct node_id *id)
-{
-    for (size_t i = 0; i < count; i++)
-        if (node_id_equal(&holders[i], id))
-            return true;
-    return false;
+    SORTED_REMOVE(keep->items, keep->count, at);
 }
 
 bool replication_add_holder(const struct ledger *ledger, const struct node_id *id,
                             struct node_id holders[REPLICATION_HOLDER_MAX], size_t *count)
 {
-    if (node_id_equal(id, &ledger->self->id) || is_among(holders, *count, id))
+    if (node_id_equal(id, &ledger->self->id) || node_id_is_among(id, holders, *count))
         return true;
     if (*count == REPLICATION_HOLDER_MAX)
         return false;
@@ -158,7 +151,7 @@ static bool is_waited_for(const struct replication *keep, const struct hash *id,
 {
     for (size_t i = keep->count; i-- > 0;)
         if (hash_equal(&keep->items[i].id, id) &&
-            is_among(keep->items[i].holders, keep->items[i].holder_count, holder))
+            node_id_is_among(holder, keep->items[i].holders, keep->items[i].holder_count))
             return true;
     return false;
 }
@@ -200,7 +193,7 @@ void replication_connected(struct ledger *ledger, const struct node_id *node)
     for (size_t i = 0; i < ledger->replication.count; i++) {
         struct replication_item *item = &ledger->replication.items[i];
         struct bytes envelope = buffer_view(&item->envelope);
-        if (!item->holder_count || is_among(item->holders, item->holder_count, node))
+        if (!item->holder_count || node_id_is_among(node, item->holders, item->holder_count))
             (void)replication_send(ledger, node, &envelope, 1);
     }
 }

@@ -11,6 +11,7 @@
 #include "proto/ids.h"
 #include "proto/ledger.h"
 #include "proto/limits.h"
+#include "proto/sorted.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -174,8 +175,7 @@ static void write_verdict(struct runs *runs, size_t at)
     struct coalesce *held = &runs->held;
     ledger_writer_write_verdict(runs->ledger, &held->verdicts[at].verdict);
     verdict_free(&held->verdicts[at]);
-    memmove(&held->verdicts[at], &held->verdicts[at + 1],
-            (--held->verdict_count - at) * sizeof *held->verdicts);
+    SORTED_REMOVE(held->verdicts, held->verdict_count, at);
 }
 
 static void tell_verdict(struct runs *runs, const struct ledger_verdict *verdict)

@@ -88,7 +88,7 @@ void runs_remove(struct runs *runs, struct run *run)
     size_t at;
     bool found = find(runs, &run->id, &at);
     assert(found);
-    memmove(&runs->items[at], &runs->items[at + 1], (--runs->count - at) * sizeof(struct run *));
+    SORTED_REMOVE(runs->items, runs->count, at);
     run_free(run);
 }
 

@@ -34,10 +34,7 @@ void recovery_order_job(const struct order *order, char name[NAME_JOB_ROOM])
 
 bool recovery_order_is_for_me(const struct schedule *schedule, const struct order *order)
 {
-    for (size_t i = 0; i < order->target_count; i++)
-        if (node_id_equal(&order->targets[i], &schedule->self->id))
-            return true;
-    return order->target_count == 0;
+    return !order->target_count || node_id_is_among(&schedule->self->id, order->targets, order->target_count);
 }
 
 static bool means_due(const struct order *order, const struct known_due *due)

@@ -13,6 +13,7 @@
 #include "proto/frame.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
+#include "proto/sorted.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -57,7 +58,7 @@ void strays_follow(struct schedule *schedule, const struct job *job)
             i++;
             continue;
         }
-        memmove(&strays->items[i], &strays->items[i + 1], (--strays->count - i) * sizeof *strays->items);
+        SORTED_REMOVE(strays->items, strays->count, i);
         run_events_frame(schedule, &frame);
     }
 }

@@ -15,6 +15,7 @@
 #include "node/core/transport/net.h"
 #include "proto/envelope.h"
 #include "proto/message.h"
+#include "proto/sorted.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -384,8 +385,7 @@ static void ask_what_is_missing(struct net *net, struct sync_waiting *kept)
 void sync_drop_waiting(struct sync *sync, size_t at)
 {
     buffer_deinit(&sync->waiting[at].envelope);
-    memmove(&sync->waiting[at], &sync->waiting[at + 1],
-            (--sync->waiting_count - at) * sizeof sync->waiting[0]);
+    SORTED_REMOVE(sync->waiting, sync->waiting_count, at);
 }
 
 // The oldest; of a sender who has his share already, the oldest of his.
