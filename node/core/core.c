@@ -364,13 +364,7 @@ static void write_cursors(struct core *core, struct job *job)
         struct jobs_slot *slot = &job->slots[i];
         if (slot->decided_ms - slot->written_ms < CORE_CURSOR_MS)
             continue;
-        struct ledger_cursor cursor = {.life = job->life,
-                                       .schedule_version = job->schedule_version,
-                                       .trigger = slot->trigger,
-                                       .target = jobs_target(&core->jobs, job),
-                                       .decided_ms = slot->decided_ms,
-                                       .epoch = job->tenure.epoch};
-        snprintf(cursor.job, sizeof cursor.job, "%s", job->name);
+        const struct ledger_cursor cursor = jobs_cursor(&core->jobs, job, slot->trigger, slot->decided_ms);
         ledger_writer_cursor(&core->ledger, &cursor);
         slot->written_ms = slot->decided_ms;
     }

@@ -41,9 +41,10 @@ target_link_options(sim_steps PRIVATE ${cheap} LINKER:--wrap=core_step)
 
 # Mistakes planted in the core, linked over its functions: the simulator must find each.
 set(planted core_step envelope_verify_next table_add table_job_is_paused known_find due_next jobs_add_pending
-            history_status takeover_start fleet_is_gone takeover_drop_all takeover_asked outbox_write ledger_writer_claim
-            known_mark_running judge_acked claims_compare replication_record anti_entropy_tick ask_fleet recovery_known
-            recovery_of_due discovery_heard discovery_moved twin_heard twin_received twin_load clock_follow learn_row)
+            history_status takeover_start fleet_is_gone takeover_drop_all takeover_asked outbox_write_meta
+            ledger_writer_claim known_mark_running judge_acked claims_compare replication_record anti_entropy_tick
+            ask_fleet recovery_known recovery_of_due discovery_heard discovery_moved twin_heard twin_received twin_load
+            clock_follow learn_row)
 list(TRANSFORM planted PREPEND "LINKER:--wrap=")
 add_executable(sim_planted planted.c plants.c)
 target_link_libraries(sim_planted PRIVATE lives)

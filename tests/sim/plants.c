@@ -282,13 +282,12 @@ bool __wrap_takeover_asked(struct takeovers *takeovers, const struct node_id *fr
     return outcome;
 }
 
-WRAP(uint64_t, outbox_write, struct outbox *outbox, const struct effect_write *write);
+WRAP(uint64_t, outbox_write_meta, struct outbox *outbox, const char *key, struct bytes value);
 
-uint64_t __wrap_outbox_write(struct outbox *outbox, const struct effect_write *write)
+uint64_t __wrap_outbox_write_meta(struct outbox *outbox, const char *key, struct bytes value)
 {
-    bool drops = is_planted(PROMISES_ARE_NOT_KEPT) && write->kind == EFFECT_WRITE_META &&
-                 strncmp(write->key, "epoch/", 6) == 0;
-    return drops ? outbox->ticket : __real_outbox_write(outbox, write);
+    bool drops = is_planted(PROMISES_ARE_NOT_KEPT) && strncmp(key, "epoch/", 6) == 0;
+    return drops ? outbox->ticket : __real_outbox_write_meta(outbox, key, value);
 }
 
 WRAP(void, ledger_writer_claim, struct ledger *ledger, struct job *job, const struct ledger_claim *claim);

@@ -30,11 +30,7 @@ enum {
 static void set_drained(struct api *api, bool drained)
 {
     const uint8_t one = 1;
-    const struct effect_write write = {.kind = EFFECT_WRITE_META,
-                                       .class = EFFECT_WRITE_MUST,
-                                       .key = "drained",
-                                       .value = bytes_of(&one, drained ? 1 : 0)};
-    outbox_write(&api->self->outbox, &write);
+    outbox_write_meta(&api->self->outbox, "drained", bytes_of(&one, drained ? 1 : 0));
     api->self->drained = drained;
     story_add(api->self, NULL, NULL, drained ? "drained by a person" : "takes work again");
     fleet_renew(api->fleet);

@@ -45,21 +45,13 @@ void api_logs(struct api *api, uint64_t client, const struct control_request *re
     ask_fleet(api->intake, answer, &query);
 }
 
-static bool is_running_elsewhere(const struct answer *answer, const struct run_id *run)
-{
-    for (size_t i = 0; i < answer->live_count; i++)
-        if (run_id_equal(&answer->live[i].run, run))
-            return true;
-    return false;
-}
-
 // It ended or runs somewhere, or its node went away with it: what that one said meanwhile is with the
 // keepers.
 static bool may_have_said_something(const struct api *api, const struct answer *answer,
                                     const struct history_due *due, const struct history_run *run)
 {
     return run->status != LEDGER_OPEN || due->verdict == LEDGER_LOST || runs_has(api->runs, &run->run) ||
-           is_running_elsewhere(answer, &run->run) || fleet_is_gone(api->fleet, &run->executor);
+           answer_is_live(answer, &run->run) || fleet_is_gone(api->fleet, &run->executor);
 }
 
 // The run to show: the one asked for, or the newest that has started.
@@ -85,7 +77,7 @@ static void page_done(struct api *api, struct answer *answer)
         api_logs_more(api, answer);
     } else if (answer->follow && runs_find(api->runs, &answer->run)) {
         answer->stage = ANSWER_FOLLOWING;
-    } else if (answer->follow && is_running_elsewhere(answer, &answer->run)) {
+    } else if (answer->follow && answer_is_live(answer, &answer->run)) {
         answer->stage = ANSWER_POLLING;
         answer->poll_ms = api->self->now_ms + ANSWER_LOGS_POLL_MS;
     } else if (!answer->next_segment && answer->output_bytes && !answer->unreachable_count) {

@@ -120,6 +120,14 @@ bool answer_is_leaving(const struct answers *answers)
     return false;
 }
 
+bool answer_is_live(const struct answer *answer, const struct run_id *run)
+{
+    for (size_t i = 0; i < answer->live_count; i++)
+        if (run_id_equal(&answer->live[i].run, run))
+            return true;
+    return false;
+}
+
 struct answer *answer_find(const struct answers *answers, uint64_t query)
 {
     for (size_t i = 0; i < answers->count; i++)

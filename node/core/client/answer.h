@@ -116,6 +116,7 @@ void answer_end(struct answers *answers, struct answer *answer); // forgets it
 void answer_client_gone(struct answers *answers, uint64_t client);
 // Somebody has asked this node to leave: whatever it took on now might go with it.
 bool answer_is_leaving(const struct answers *answers);
+bool answer_is_live(const struct answer *answer, const struct run_id *run); // some node told that it runs
 
 void answer_unreachable(struct answer *answer, const char *name); // it could not be asked, or did not answer
 // Has it waited as long as it may? So has one that is over.

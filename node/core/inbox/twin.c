@@ -41,22 +41,14 @@ static bool decode(struct bytes bytes, struct arena *arena, struct member_alive 
            member_alive_decode(envelope.body, arena, ret_alive) == 0;
 }
 
-static void store(struct core *core, const char *key, struct bytes value)
-{
-    const struct effect_write write = {
-        .kind = EFFECT_WRITE_META, .class = EFFECT_WRITE_MUST, .key = key, .value = value};
-    outbox_write(&core->self.outbox, &write);
-}
-
 static void speak_above(struct core *core, uint64_t generation)
 {
-    struct buffer value = {0};
+    uint8_t value[sizeof core->self.spoken];
     core->self.spoken = member_next_generation(generation, (uint32_t)core->self.generation);
     core->fleet.twin.said_ms = core->self.now_ms;
     core->fleet.twin.is_untold = true;
-    buffer_add_u64(&value, core->self.spoken);
-    store(core, MEMBER_GENERATION_META, buffer_view(&value));
-    buffer_deinit(&value);
+    bytes_store(core->self.spoken, value, sizeof value);
+    outbox_write_meta(&core->self.outbox, MEMBER_GENERATION_META, bytes_of(value, sizeof value));
     gossip_refute(core->fleet.gossip);
 }
 
@@ -125,7 +117,7 @@ static void stand_aside(struct core *core, const struct member_alive *other)
     twin->ask_ms = core->self.now_ms; // so that it knows of this copy, and what ran here
     address_print(&twin->address, address);
     // A copy that begins anew would else start what is due before it hears the other.
-    store(core, TWIN_META, bytes_of_text(address));
+    outbox_write_meta(&core->self.outbox, TWIN_META, bytes_of_text(address));
     outbox_notice(&core->self.outbox, EFFECT_ERROR,
                   "this is a copy of %s, which lives at %s: it stands aside and starts nothing",
                   fleet_node_name(&core->fleet, &core->self.id), address);
@@ -139,7 +131,7 @@ static void stand_aside(struct core *core, const struct member_alive *other)
 static void go_on(struct core *core, uint64_t generation)
 {
     core->fleet.twin = (struct twin){.speaking_ms = core->self.now_ms};
-    store(core, TWIN_META, bytes_of_text(""));
+    outbox_write_meta(&core->self.outbox, TWIN_META, bytes_of_text(""));
     outbox_notice(&core->self.outbox, EFFECT_WARNING,
                   "the node this was a copy of is gone: it goes on in its place");
     story_add(&core->self, NULL, NULL, "goes on as the node: the one it was a copy of is gone");

@@ -348,13 +348,8 @@ static void write_cursors(struct intake *intake, const struct job *job)
 {
     for (size_t i = 0; i < job->slot_count; i++) {
         const struct jobs_slot *slot = &job->slots[i];
-        struct ledger_cursor cursor = {.life = job->life,
-                                       .schedule_version = job->schedule_version,
-                                       .trigger = slot->trigger,
-                                       .target = jobs_target(intake->jobs, job),
-                                       .decided_ms = certain_ms(intake, slot),
-                                       .epoch = job->tenure.epoch};
-        snprintf(cursor.job, sizeof cursor.job, "%s", job->name);
+        const struct ledger_cursor cursor =
+            jobs_cursor(intake->jobs, job, slot->trigger, certain_ms(intake, slot));
         if (slot->decided_ms > intake->self->wall_ms && cursor.decided_ms > 0)
             ledger_writer_cursor(intake->ledger, &cursor);
     }

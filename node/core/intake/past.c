@@ -243,10 +243,7 @@ enum fate { FATE_SETTLED, FATE_GOES_ON, FATE_GIVEN_UP, FATE_LOST };
 
 static bool lives(const struct intake *intake, const struct answer *answer, const struct history_run *run)
 {
-    for (size_t i = 0; i < answer->live_count; i++)
-        if (run_id_equal(&answer->live[i].run, &run->run))
-            return true;
-    return runs_has(intake->runs, &run->run);
+    return answer_is_live(answer, &run->run) || runs_has(intake->runs, &run->run);
 }
 
 static bool waits(const struct intake *intake, const struct history_due *due)
@@ -387,14 +384,9 @@ static bool settle_stretch(struct intake *intake, const struct past_view *view, 
 static void write_end(struct intake *intake, const struct past_view *view, size_t trigger)
 {
     const struct job *job = jobs_find(intake->jobs, view->job.name);
-    struct ledger_cursor cursor = {.life = view->job.life,
-                                   .schedule_version = view->job.schedule_version,
-                                   .trigger = (uint16_t)trigger,
-                                   .target = jobs_target(intake->jobs, &view->job),
-                                   .decided_ms = view->item->until_ms,
-                                   .epoch =
-                                       job ? job->tenure.epoch : (struct ledger_epoch){0, intake->self->id}};
-    snprintf(cursor.job, sizeof cursor.job, "%s", view->job.name);
+    struct ledger_cursor cursor =
+        jobs_cursor(intake->jobs, &view->job, (uint16_t)trigger, view->item->until_ms);
+    cursor.epoch = job ? job->tenure.epoch : (struct ledger_epoch){0, intake->self->id};
     ledger_writer_cursor(intake->ledger, &cursor);
 }
 

@@ -17,6 +17,7 @@
 #include "proto/name.h"
 #include "proto/sorted.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -268,4 +269,17 @@ struct occurrence_id jobs_occurrence_id(const struct job *job, const struct know
 {
     const struct ledger_occurrence occurrence = jobs_occurrence(job, key);
     return occurrence_id_of(&occurrence);
+}
+
+struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job, uint16_t trigger,
+                                 int64_t decided_ms)
+{
+    struct ledger_cursor cursor = {.life = job->life,
+                                   .schedule_version = job->schedule_version,
+                                   .trigger = trigger,
+                                   .target = jobs_target(jobs, job),
+                                   .decided_ms = decided_ms,
+                                   .epoch = job->tenure.epoch};
+    snprintf(cursor.job, sizeof cursor.job, "%s", job->name);
+    return cursor;
 }

@@ -192,6 +192,9 @@ struct node_id jobs_target(const struct jobs *jobs, const struct job *job);
 // The occurrence a key of this job stands for.
 struct ledger_occurrence jobs_occurrence(const struct job *job, const struct known_key *key);
 struct occurrence_id jobs_occurrence_id(const struct job *job, const struct known_key *key);
+// That a trigger of the job is decided up to this time, as the ledger keeps it.
+struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job, uint16_t trigger,
+                                 int64_t decided_ms);
 
 // Do the selector of the definition and the scope of its signer reach this node?
 bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct node_id *node);

@@ -18,9 +18,7 @@ static void write_meta(struct takeovers *takeovers, const char *name, struct byt
 {
     char key[8 + NAME_JOB_ROOM];
     snprintf(key, sizeof key, "epoch/%s", name);
-    const struct effect_write write = {
-        .kind = EFFECT_WRITE_META, .class = EFFECT_WRITE_MUST, .key = key, .value = value};
-    outbox_write(&takeovers->self->outbox, &write);
+    outbox_write_meta(&takeovers->self->outbox, key, value);
 }
 
 void takeover_write_promise(struct takeovers *takeovers, const struct job *job)

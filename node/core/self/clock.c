@@ -11,13 +11,9 @@
 
 uint64_t clock_store(struct self *self, const char *key, int64_t value_ms)
 {
-    struct buffer value = {0};
-    buffer_add_u64(&value, (uint64_t)value_ms);
-    const struct effect_write write = {
-        .kind = EFFECT_WRITE_META, .class = EFFECT_WRITE_MUST, .key = key, .value = buffer_view(&value)};
-    uint64_t ticket = outbox_write(&self->outbox, &write);
-    buffer_deinit(&value);
-    return ticket;
+    uint8_t value[sizeof value_ms];
+    bytes_store((uint64_t)value_ms, value, sizeof value);
+    return outbox_write_meta(&self->outbox, key, bytes_of(value, sizeof value));
 }
 
 void clock_load(struct self *self, const char *key, struct bytes value)

@@ -97,6 +97,13 @@ uint64_t outbox_write(struct outbox *outbox, const struct effect_write *write)
     return kept->ticket;
 }
 
+uint64_t outbox_write_meta(struct outbox *outbox, const char *key, struct bytes value)
+{
+    const struct effect_write write = {
+        .kind = EFFECT_WRITE_META, .class = EFFECT_WRITE_MUST, .key = key, .value = value};
+    return outbox_write(outbox, &write);
+}
+
 void outbox_query(struct outbox *outbox, const struct effect_query *query)
 {
     struct outbox_entry *entry = append(outbox, EFFECT_QUERY);

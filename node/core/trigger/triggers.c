@@ -92,11 +92,7 @@ void triggers_keep_house(struct schedule *schedule)
             return;
     happenings->is_boot_new = false;
     memcpy(happenings->boot_done, happenings->boot, sizeof happenings->boot);
-    const struct effect_write write = {.kind = EFFECT_WRITE_META,
-                                       .class = EFFECT_WRITE_MUST,
-                                       .key = "boot",
-                                       .value = bytes_of(happenings->boot, sizeof happenings->boot)};
-    outbox_write(&schedule->self->outbox, &write);
+    outbox_write_meta(&schedule->self->outbox, "boot", bytes_of(happenings->boot, sizeof happenings->boot));
 }
 
 // --- members: a node came, left or died ---
