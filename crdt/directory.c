@@ -21,26 +21,15 @@ void directory_init(struct directory *directory)
 
 void directory_deinit(struct directory *directory)
 {
-    struct tree_node *node;
-    while ((node = tree_take_any(&directory->records)))
-        directory_record_free((struct directory_record *)(void *)node);
-    while ((node = tree_take_any(&directory->aside)))
-        directory_record_free((struct directory_record *)(void *)node);
-    while ((node = tree_take_any(&directory->nodes)))
-        free(node);
+    while (directory->records.count)
+        directory_record_free(tree_take_any(&directory->records));
+    while (directory->aside.count)
+        directory_record_free(tree_take_any(&directory->aside));
+    while (directory->nodes.count)
+        free(tree_take_any(&directory->nodes));
     record_queue_deinit(&directory->dropped);
     free(directory->listed);
     *directory = (struct directory){0};
-}
-
-static struct directory_record *live_find(const struct directory *directory, const struct hash *id)
-{
-    return (struct directory_record *)(void *)tree_find(&directory->records, id);
-}
-
-static struct directory_node *node_find(const struct directory *directory, const struct node_id *id)
-{
-    return (struct directory_node *)(void *)tree_find(&directory->nodes, id);
 }
 
 // --- does a record hold? -----------------------------------------------------
@@ -96,12 +85,12 @@ static int judge_admission(const struct directory *directory, const struct autho
                            const struct directory_record *record)
 {
     const struct admission *admission = &record->body.admission;
-    const struct directory_record *invite = live_find(directory, &admission->invite);
+    const struct directory_record *invite = tree_find(&directory->records, &admission->invite);
     if (!invite || invite->kind != ENVELOPE_INVITE)
         return DIRECTORY_INVITE_UNKNOWN;
     if (!node_id_equal(&invite->body.invite.redeemer, &record->signer))
         return DIRECTORY_NOT_REDEEMER;
-    const struct directory_node *redeemer = node_find(directory, &record->signer);
+    const struct directory_node *redeemer = tree_find(&directory->nodes, &record->signer);
     if (!redeemer)
         return DIRECTORY_NODE_UNKNOWN;
     if (redeemer->is_expelled && !directory_node_keeps(redeemer, &record->id))
@@ -120,10 +109,10 @@ static int judge_admission(const struct directory *directory, const struct autho
 
 static int judge_keys(const struct directory *directory, const struct directory_record *record)
 {
-    const struct directory_node *node = node_find(directory, &record->signer);
+    const struct directory_node *node = tree_find(&directory->nodes, &record->signer);
     if (!node)
         return DIRECTORY_NODE_UNKNOWN;
-    const struct directory_record *named = live_find(directory, &record->body.keys.admission);
+    const struct directory_record *named = tree_find(&directory->records, &record->body.keys.admission);
     if (!named)
         return DIRECTORY_ADMISSION_UNKNOWN;
     if (!directory_node_find_record(node, &record->body.keys.admission))
@@ -152,7 +141,7 @@ static int judge(const struct directory *directory, const struct authority_log *
 
 static struct directory_node *node_of(struct directory *directory, const struct directory_record *record)
 {
-    struct directory_node *node = node_find(directory, &record->subject);
+    struct directory_node *node = tree_find(&directory->nodes, &record->subject);
     if (!node) {
         node = base_alloc(1, sizeof *node);
         node->id = record->subject;
@@ -190,7 +179,7 @@ static void apply(struct directory *directory, const struct authority_log *log,
         replace_keys(directory, node);
     if (record->kind == ENVELOPE_ADMISSION) {
         tree_add(&directory->uses, &record->by_use, &record->body.admission);
-        record->invite = live_find(directory, &record->body.admission.invite);
+        record->invite = tree_find(&directory->records, &record->body.admission.invite);
     }
     directory_node_add(node, record);
     directory_node_settle(node, log);
@@ -210,15 +199,11 @@ static size_t collect_ready(const struct directory *directory, const struct auth
                             struct directory_record **ready)
 {
     size_t count = 0;
-    for (int pass = 0; pass < 2; pass++) {
-        struct tree_node *node = tree_find_first(&directory->aside);
-        while (node) {
-            struct directory_record *record = (struct directory_record *)(void *)node;
+    for (int pass = 0; pass < 2; pass++)
+        for (struct directory_record *record = tree_find_first(&directory->aside); record;
+             record = tree_find_after(&directory->aside, &record->id))
             if ((record->kind == ENVELOPE_NODE) == (pass == 0) && judge(directory, log, record) == 0)
                 ready[count++] = record;
-            node = tree_find_after(&directory->aside, &record->id);
-        }
-    }
     return count;
 }
 
@@ -244,11 +229,10 @@ static void revive(struct directory *directory, const struct authority_log *log)
 
 void directory_recheck(struct directory *directory, const struct authority_log *log)
 {
-    struct tree_node *node;
-    while ((node = tree_take_any(&directory->nodes)))
-        free(node);
-    while ((node = tree_take_any(&directory->records)))
-        put_aside(directory, (struct directory_record *)(void *)node);
+    while (directory->nodes.count)
+        free(tree_take_any(&directory->nodes));
+    while (directory->records.count)
+        put_aside(directory, tree_take_any(&directory->records));
     tree_init(&directory->uses, directory_record_compare_use);
     directory->live = (struct fingerprint){0};
     directory->generation++;
@@ -270,7 +254,7 @@ static int signer_find(const struct directory *directory, const struct authority
         *ret_key = &operator_->key;
         return 0;
     }
-    const struct directory_node *node = node_find(directory, &envelope->signer);
+    const struct directory_node *node = tree_find(&directory->nodes, &envelope->signer);
     if (!node)
         return DIRECTORY_NODE_UNKNOWN;
     *ret_key = &node->key;
@@ -296,7 +280,7 @@ static int verify(const struct directory *directory, const struct authority_log 
 
 static bool is_full(const struct directory *directory, const struct directory_record *record)
 {
-    bool is_new_node = record->kind != ENVELOPE_INVITE && !node_find(directory, &record->subject);
+    bool is_new_node = record->kind != ENVELOPE_INVITE && !tree_find(&directory->nodes, &record->subject);
     return directory->records.count + directory->aside.count >= DIRECTORY_RECORD_COUNT_MAX ||
            (is_new_node && directory->nodes.count >= LIMIT_MEMBER_COUNT_MAX);
 }

@@ -6,24 +6,20 @@
 
 const struct directory_node *directory_find(const struct directory *directory, const struct node_id *id)
 {
-    return (const struct directory_node *)(const void *)tree_find(&directory->nodes, id);
+    return tree_find(&directory->nodes, id);
 }
 
 const struct directory_node *directory_next(const struct directory *directory,
                                             const struct directory_node *last)
 {
-    const struct tree_node *node =
-        last ? tree_find_after(&directory->nodes, &last->id) : tree_find_first(&directory->nodes);
-    return (const struct directory_node *)(const void *)node;
+    return last ? tree_find_after(&directory->nodes, &last->id) : tree_find_first(&directory->nodes);
 }
 
 const struct directory_record *directory_find_record(const struct directory *directory,
                                                      const struct record_id *id)
 {
-    const struct tree_node *node = tree_find(&directory->records, id);
-    if (!node)
-        node = tree_find(&directory->aside, id);
-    return (const struct directory_record *)(const void *)node;
+    const struct directory_record *record = tree_find(&directory->records, id);
+    return record ? record : tree_find(&directory->aside, id);
 }
 
 bool directory_take_dropped(struct directory *directory, struct record_id *ret_id)
@@ -44,12 +40,11 @@ void directory_settle_names(struct directory *directory)
 {
     struct directory_node **nodes = base_alloc(directory->nodes.count + 1, sizeof *nodes);
     size_t count = 0;
-    for (struct tree_node *at = tree_find_first(&directory->nodes); at;) {
-        struct directory_node *node = (struct directory_node *)(void *)at;
+    for (struct directory_node *node = tree_find_first(&directory->nodes); node;
+         node = tree_find_after(&directory->nodes, &node->id)) {
         node->has_lost_name = false;
         if (!node->is_revoked)
             nodes[count++] = node;
-        at = tree_find_after(&directory->nodes, &node->id);
     }
     qsort(nodes, count, sizeof *nodes, compare_name);
     for (size_t i = 1; i < count; i++)
@@ -136,9 +131,8 @@ void directory_prove(const struct directory *directory, const struct node_id *id
             proof.step_count--;
         }
     }
-    struct tree_node *visited;
-    while ((visited = tree_take_any(&proof.visited)))
-        free(visited);
+    while (proof.visited.count)
+        free(tree_take_any(&proof.visited));
     free(proof.steps);
 }
 
@@ -155,11 +149,10 @@ struct reconcile_view directory_live(struct directory *directory)
     if (!directory->listed || directory->listed_generation != directory->generation) {
         free(directory->listed);
         directory->listed = base_alloc(count + 1, sizeof *directory->listed);
-        const struct tree_node *node = tree_find_first(&directory->records);
+        const struct directory_record *record = tree_find_first(&directory->records);
         for (size_t i = 0; i < count; i++) {
-            const struct directory_record *record = (const struct directory_record *)(const void *)node;
             directory->listed[i] = (struct reconcile_item){record->stamp, record->id.hash};
-            node = tree_find_after(&directory->records, &record->id);
+            record = tree_find_after(&directory->records, &record->id);
         }
         qsort(directory->listed, count, sizeof *directory->listed, reconcile_item_compare);
         directory->listed_generation = directory->generation;

@@ -75,7 +75,7 @@ static void uncount_signer(struct event_set *set, const struct node_id *id)
 
 const struct event_set_item *event_set_find(const struct event_set *set, const struct hash *id)
 {
-    return (const struct event_set_item *)(const void *)tree_find(&set->by_id, id);
+    return tree_find(&set->by_id, id);
 }
 
 // --- in and out ----------------------------------------------------------------

@@ -40,11 +40,10 @@ static void order_free(struct table_order *order)
 
 void table_deinit(struct table *table)
 {
-    struct tree_node *node;
-    while ((node = tree_take_any(&table->orders)))
-        order_free((struct table_order *)(void *)node);
-    while ((node = tree_take_any(&table->jobs)))
-        table_job_free((struct table_job *)(void *)node);
+    while (table->orders.count)
+        order_free(tree_take_any(&table->orders));
+    while (table->jobs.count)
+        table_job_free(tree_take_any(&table->jobs));
     record_queue_deinit(&table->changed_orders);
     free(table->dropped);
     free(table->listed);
@@ -66,12 +65,6 @@ static void mark_job(struct table *table, struct table_job *job)
     else
         table->changed_first = job;
     table->changed_last = job;
-}
-
-static void mark_order(struct table *table, const struct table_order *order)
-{
-    table->generation++;
-    record_queue_add(&table->changed_orders, &order->record->id);
 }
 
 struct table_job *table_take_changed_job(struct table *table)
@@ -111,8 +104,7 @@ bool table_take_dropped(struct table *table, struct reconcile_item *ret_record)
 static void record_forget(struct table *table, struct table_record *record)
 {
     tree_remove(&table->records, &record->id);
-    if (record->is_live)
-        fingerprint_remove(&table->live, &record->id.hash);
+    table_record_set_live(record, false, &table->live);
     *APPEND(table->dropped, table->dropped_count, table->dropped_capacity) =
         (struct reconcile_item){record->stamp, record->id.hash};
 }
@@ -133,16 +125,11 @@ static void settle_job(struct table *table, struct table_job *job)
         drop_from_job(table, job, surplus);
 }
 
-static void order_settle(struct table *table, struct table_order *order)
+static void settle_order(struct table *table, struct table_record *record)
 {
-    bool is_live = permission_is_accepted(order->record->permission);
-    if (order->record->is_live == is_live)
-        return;
-    if (is_live)
-        fingerprint_add(&table->live, &order->record->id.hash);
-    else
-        fingerprint_remove(&table->live, &order->record->id.hash);
-    order->record->is_live = is_live;
+    table_record_set_live(record, table_record_counts(record), &table->live);
+    table->generation++;
+    record_queue_add(&table->changed_orders, &record->id);
 }
 
 static void add_order(struct table *table, struct table_record *record)
@@ -152,18 +139,15 @@ static void add_order(struct table *table, struct table_record *record)
     table_record_order(record, &order->arena, &order->order);
     tree_add(&table->records, &record->by_id, &record->id);
     tree_add(&table->orders, &order->by_id, &record->id);
-    order_settle(table, order);
-    mark_order(table, order);
+    settle_order(table, record);
 }
 
 static struct table_job *find_or_add_job(struct table *table, const struct table_job_key *key)
 {
-    struct tree_node *node = tree_find(&table->jobs, key);
-    if (node)
-        return (struct table_job *)(void *)node;
-    if (table->jobs.count >= LIMIT_JOB_COUNT_MAX)
-        return NULL;
-    struct table_job *job = table_job_new(key);
+    struct table_job *job = tree_find(&table->jobs, key);
+    if (job || table->jobs.count >= LIMIT_JOB_COUNT_MAX)
+        return job;
+    job = table_job_new(key);
     tree_add(&table->jobs, &job->by_name, key);
     return job;
 }
@@ -290,7 +274,8 @@ static int arrival_refuse(const struct table *table, const struct arrival *arriv
 }
 
 // With `wall_ms` the record comes from a person; without, from a peer or the disk.
-static int arrive(struct table *table, struct arrival *arrival, struct bytes envelope, const int64_t *wall_ms)
+static int arrive(struct table *table, struct arrival *arrival, struct bytes envelope, const int64_t *wall_ms,
+                  struct record_id *ret_id)
 {
     int outcome = arrival_verify(table, arrival, envelope);
     if (!outcome)
@@ -300,6 +285,8 @@ static int arrive(struct table *table, struct arrival *arrival, struct bytes env
     if (!outcome)
         outcome = arrival_keep(table, arrival);
     arena_deinit(&arrival->arena);
+    if (outcome <= TABLE_SUPERSEDED)
+        *ret_id = arrival->id;
     return outcome;
 }
 
@@ -307,26 +294,21 @@ int table_add(struct table *table, const struct authority_log *log, struct bytes
               struct record_id *ret_id)
 {
     struct arrival arrival = {.log = log};
-    int outcome = arrive(table, &arrival, envelope, NULL);
-    if (outcome <= TABLE_SUPERSEDED)
-        *ret_id = arrival.id;
-    return outcome;
+    return arrive(table, &arrival, envelope, NULL, ret_id);
 }
 
 int table_restore(struct table *table, const struct authority_log *log, struct bytes envelope)
 {
     struct arrival arrival = {.log = log, .is_trusted = true};
-    return arrive(table, &arrival, envelope, NULL);
+    struct record_id id;
+    return arrive(table, &arrival, envelope, NULL, &id);
 }
 
 int table_submit(struct table *table, const struct authority_log *log, struct bytes envelope, int64_t wall_ms,
                  struct record_id *ret_id)
 {
     struct arrival arrival = {.log = log};
-    int outcome = arrive(table, &arrival, envelope, &wall_ms);
-    if (outcome <= TABLE_SUPERSEDED)
-        *ret_id = arrival.id;
-    return outcome;
+    return arrive(table, &arrival, envelope, &wall_ms, ret_id);
 }
 
 // --- judging again, forgetting -----------------------------------------------
@@ -342,15 +324,13 @@ static bool is_settled(const struct authority_log *log, const struct table_recor
 
 static enum permission record_judge(const struct authority_log *log, const struct table_record *record)
 {
-    struct envelope envelope;
+    const struct envelope envelope = table_record_envelope(record);
     struct arena arena = {0};
     struct table_record_reading reading;
-    int outcome = envelope_parse(table_record_bytes(record), &envelope);
-    assert(outcome == 0);
     if (is_settled(log, record, &envelope.signer))
         return PERMISSION_GRANTED;
     arena_allow(&arena, envelope.body.size);
-    outcome = table_record_read(&envelope, &arena, &reading);
+    int outcome = table_record_read(&envelope, &arena, &reading);
     assert(outcome == 0);
     struct permission_request request = table_record_request(&reading);
     request.record = &record->id.hash;
@@ -359,18 +339,10 @@ static enum permission record_judge(const struct authority_log *log, const struc
     return permission;
 }
 
-static void resettle_order(struct table *table, const struct table_record *record)
-{
-    struct table_order *order = (struct table_order *)(void *)tree_find(&table->orders, &record->id);
-    order_settle(table, order);
-    mark_order(table, order);
-}
-
 void table_recheck(struct table *table, const struct authority_log *log)
 {
-    struct tree_node *node = tree_find_first(&table->records);
-    for (; node; node = tree_find_after(&table->records, &((struct table_record *)(void *)node)->id)) {
-        struct table_record *record = (struct table_record *)(void *)node;
+    for (struct table_record *record = tree_find_first(&table->records); record;
+         record = tree_find_after(&table->records, &record->id)) {
         enum permission permission = record_judge(log, record);
         if (permission == record->permission)
             continue;
@@ -378,7 +350,7 @@ void table_recheck(struct table *table, const struct authority_log *log)
         if (record->job)
             mark_job(table, record->job);
         else
-            resettle_order(table, record);
+            settle_order(table, record);
     }
     for (struct table_job *job = table->changed_first; job; job = job->next_changed)
         settle_job(table, job);
@@ -394,7 +366,7 @@ static void drop(struct table *table, struct table_record *record)
         settle_job(table, job);
         return;
     }
-    struct table_order *order = (struct table_order *)(void *)tree_remove(&table->orders, &record->id);
+    struct table_order *order = tree_remove(&table->orders, &record->id);
     record_forget(table, record);
     table->generation++;
     order_free(order);
@@ -438,10 +410,10 @@ static void prune_job(struct table *table, struct table_job *job)
 
 static void prune_orders(struct table *table)
 {
-    struct tree_node *node = tree_find_first(&table->orders);
-    while (node) {
-        struct table_record *record = ((struct table_order *)(void *)node)->record;
-        node = tree_find_after(&table->orders, &record->id);
+    const struct table_order *order = tree_find_first(&table->orders);
+    while (order) {
+        struct table_record *record = order->record;
+        order = tree_find_after(&table->orders, &record->id);
         if (is_expired(table, record))
             drop(table, record);
     }
@@ -452,12 +424,12 @@ void table_prune(struct table *table, int64_t wall_ms)
     table->pruned_ms = MAX_OF(table->pruned_ms, wall_ms - wall_ms % HOUR_MS);
     if (!table->pruning) {
         prune_orders(table);
-        table->pruning = (struct table_job *)(void *)tree_find_first(&table->jobs);
+        table->pruning = tree_find_first(&table->jobs);
     }
     for (size_t i = 0; table->pruning && i < TABLE_PRUNE_COUNT; i++) {
         struct table_job *job = table->pruning;
         const struct table_job_key key = table_job_get_key(job);
-        table->pruning = (struct table_job *)(void *)tree_find_after(&table->jobs, &key);
+        table->pruning = tree_find_after(&table->jobs, &key);
         prune_job(table, job);
     }
 }

@@ -1,6 +1,7 @@
 #include "crdt/table_job.h"
 
 #include "crdt/stamp.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,6 +12,59 @@ struct table_job_decoded {
     struct arena arena;
     struct definition definition;
 };
+
+// --- the active definition, decoded ------------------------------------------
+
+static void cache_remove(struct table_job_decoded *decoded)
+{
+    struct table_job_cache *cache = decoded->cache;
+    *(decoded->newer ? &decoded->newer->older : &cache->newest) = decoded->older;
+    *(decoded->older ? &decoded->older->newer : &cache->oldest) = decoded->newer;
+    cache->count--;
+}
+
+static void cache_add(struct table_job_cache *cache, struct table_job_decoded *decoded)
+{
+    decoded->newer = NULL;
+    decoded->older = cache->newest;
+    *(cache->newest ? &cache->newest->newer : &cache->oldest) = decoded;
+    cache->newest = decoded;
+    cache->count++;
+}
+
+static void trim(struct table_job *job)
+{
+    if (!job->decoded)
+        return;
+    cache_remove(job->decoded);
+    arena_deinit(&job->decoded->arena);
+    free(job->decoded);
+    job->decoded = NULL;
+}
+
+static struct table_job_decoded *decode(struct table_job *job, struct table_job_cache *cache)
+{
+    struct table_job_decoded *decoded = base_alloc(1, sizeof *decoded);
+    decoded->cache = cache;
+    decoded->job = job;
+    table_record_definition(job->active, &decoded->arena, &decoded->definition);
+    return decoded;
+}
+
+const struct definition *table_job_definition(struct table_job *job, struct table_job_cache *cache)
+{
+    if (!job->active)
+        return NULL;
+    if (!job->decoded) {
+        if (cache->count == TABLE_JOB_DECODED_COUNT_MAX)
+            trim(cache->oldest->job);
+        job->decoded = decode(job, cache);
+    } else {
+        cache_remove(job->decoded);
+    }
+    cache_add(cache, job->decoded);
+    return &job->decoded->definition;
+}
 
 // --- the name and its list ---------------------------------------------------
 
@@ -29,7 +83,7 @@ void table_job_free(struct table_job *job)
 {
     if (!job)
         return;
-    table_job_trim(job);
+    trim(job);
     while (job->records) {
         struct table_record *record = job->records;
         job->records = record->next;
@@ -73,7 +127,7 @@ void table_job_remove(struct table_job *job, struct table_record *record)
     job->record_count--;
     if (job->active == record) {
         job->active = NULL;
-        table_job_trim(job);
+        trim(job);
     }
 }
 
@@ -174,31 +228,19 @@ static void settling_init(struct settling *settling, const struct table_job *job
     collect_lifted(job, settling);
 }
 
-static bool record_settle(struct table_record *record, bool is_live, struct fingerprint *live)
-{
-    if (record->is_live == is_live)
-        return false;
-    if (is_live)
-        fingerprint_add(live, &record->id.hash);
-    else
-        fingerprint_remove(live, &record->id.hash);
-    record->is_live = is_live;
-    return true;
-}
-
 bool table_job_settle(struct table_job *job, struct fingerprint *live)
 {
     struct settling settling;
     settling_init(&settling, job);
     bool is_changed = job->life != settling.life || job->active != settling.active;
     if (job->active != settling.active)
-        table_job_trim(job);
+        trim(job);
     job->life = settling.life;
     job->active = settling.active;
     job->open_pause_count = 0;
     job->conflict_count = 0;
     for (struct table_record *record = job->records; record; record = record->next) {
-        is_changed = record_settle(record, should_live(&settling, record), live) || is_changed;
+        is_changed |= table_record_set_live(record, should_live(&settling, record), live);
         if (record->is_live && record->kind == TABLE_RECORD_PAUSE)
             job->open_pause_count++;
         if (record->is_live && record->kind == TABLE_RECORD_DEFINITION && record != job->active)
@@ -249,57 +291,6 @@ bool table_job_is_runnable(const struct table_job *job)
 enum permission table_job_permission(const struct table_job *job)
 {
     return job->active ? job->active->permission : PERMISSION_GRANTED;
-}
-
-static void cache_remove(struct table_job_decoded *decoded)
-{
-    struct table_job_cache *cache = decoded->cache;
-    *(decoded->newer ? &decoded->newer->older : &cache->newest) = decoded->older;
-    *(decoded->older ? &decoded->older->newer : &cache->oldest) = decoded->newer;
-    cache->count--;
-}
-
-static void cache_add(struct table_job_cache *cache, struct table_job_decoded *decoded)
-{
-    decoded->newer = NULL;
-    decoded->older = cache->newest;
-    *(cache->newest ? &cache->newest->newer : &cache->oldest) = decoded;
-    cache->newest = decoded;
-    cache->count++;
-}
-
-static struct table_job_decoded *decode(struct table_job *job, struct table_job_cache *cache)
-{
-    struct table_job_decoded *decoded = base_alloc(1, sizeof *decoded);
-    decoded->cache = cache;
-    decoded->job = job;
-    table_record_definition(job->active, &decoded->arena, &decoded->definition);
-    return decoded;
-}
-
-const struct definition *table_job_definition(struct table_job *job, struct table_job_cache *cache)
-{
-    if (!job->active)
-        return NULL;
-    if (!job->decoded) {
-        if (cache->count == TABLE_JOB_DECODED_COUNT_MAX)
-            table_job_trim(cache->oldest->job);
-        job->decoded = decode(job, cache);
-    } else {
-        cache_remove(job->decoded);
-    }
-    cache_add(cache, job->decoded);
-    return &job->decoded->definition;
-}
-
-void table_job_trim(struct table_job *job)
-{
-    if (!job->decoded)
-        return;
-    cache_remove(job->decoded);
-    arena_deinit(&job->decoded->arena);
-    free(job->decoded);
-    job->decoded = NULL;
 }
 
 const struct table_record *table_job_next_record(const struct table_job *job, const struct table_record *last)

@@ -13,7 +13,6 @@
 #ifndef CRDT_TABLE_JOB_H
 #define CRDT_TABLE_JOB_H
 
-#include "crdt/fingerprint.h"
 #include "crdt/table_record.h"
 
 enum {
@@ -73,10 +72,9 @@ bool table_job_is_runnable(const struct table_job *job);
 // Why not, for `denied: ...`; PERMISSION_GRANTED when there is no active definition.
 enum permission table_job_permission(const struct table_job *job);
 
-// The active definition, decoded; NULL when there is none. It stays until it changes, is trimmed, or
+// The active definition, decoded; NULL when there is none. It stays until it changes, or
 // TABLE_JOB_DECODED_COUNT_MAX others were asked for: use it at once and do not keep it.
 const struct definition *table_job_definition(struct table_job *job, struct table_job_cache *cache);
-void table_job_trim(struct table_job *job); // gives the decoded copy back
 
 // Walk: pass NULL first, then what the last call returned.
 const struct table_record *table_job_next_pause(const struct table_job *job, const struct table_record *last);

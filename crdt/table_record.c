@@ -162,7 +162,7 @@ struct bytes table_record_bytes(const struct table_record *record)
     return bytes_of(record->envelope, record->size);
 }
 
-static struct envelope envelope_of(const struct table_record *record)
+struct envelope table_record_envelope(const struct table_record *record)
 {
     struct envelope envelope;
     int outcome = envelope_parse(table_record_bytes(record), &envelope);
@@ -172,13 +172,13 @@ static struct envelope envelope_of(const struct table_record *record)
 
 struct node_id table_record_signer(const struct table_record *record)
 {
-    return envelope_of(record).signer;
+    return table_record_envelope(record).signer;
 }
 
 void table_record_definition(const struct table_record *record, struct arena *arena, struct definition *ret)
 {
     assert(record->kind == TABLE_RECORD_DEFINITION);
-    struct envelope envelope = envelope_of(record);
+    struct envelope envelope = table_record_envelope(record);
     arena_allow(arena, envelope.body.size);
     int outcome = definition_decode(envelope.body, arena, ret);
     assert(outcome == 0);
@@ -187,7 +187,7 @@ void table_record_definition(const struct table_record *record, struct arena *ar
 void table_record_pause(const struct table_record *record, struct arena *arena, struct pause *ret)
 {
     assert(record->kind == TABLE_RECORD_PAUSE || record->kind == TABLE_RECORD_RESUME);
-    struct envelope envelope = envelope_of(record);
+    struct envelope envelope = table_record_envelope(record);
     arena_allow(arena, envelope.body.size);
     int outcome = pause_decode(envelope.body, arena, ret);
     assert(outcome == 0);
@@ -196,10 +196,22 @@ void table_record_pause(const struct table_record *record, struct arena *arena, 
 void table_record_order(const struct table_record *record, struct arena *arena, struct order *ret)
 {
     assert(record->kind == TABLE_RECORD_ORDER);
-    struct envelope envelope = envelope_of(record);
+    struct envelope envelope = table_record_envelope(record);
     arena_allow(arena, envelope.body.size);
     int outcome = order_decode(envelope.body, arena, ret);
     assert(outcome == 0);
+}
+
+bool table_record_set_live(struct table_record *record, bool is_live, struct fingerprint *live)
+{
+    if (record->is_live == is_live)
+        return false;
+    if (is_live)
+        fingerprint_add(live, &record->id.hash);
+    else
+        fingerprint_remove(live, &record->id.hash);
+    record->is_live = is_live;
+    return true;
 }
 
 bool table_record_counts(const struct table_record *record)

@@ -5,6 +5,7 @@
 #ifndef CRDT_TABLE_RECORD_H
 #define CRDT_TABLE_RECORD_H
 
+#include "crdt/fingerprint.h"
 #include "crdt/permission.h"
 #include "crdt/tree.h"
 #include "proto/change.h"
@@ -71,6 +72,7 @@ struct table_record *table_record_new(const struct record_id *id, const struct t
                                       struct bytes envelope);
 void table_record_free(struct table_record *record);
 struct bytes table_record_bytes(const struct table_record *record);
+struct envelope table_record_envelope(const struct table_record *record); // points into the record
 struct node_id table_record_signer(const struct table_record *record);
 
 // Decode a definition, a pause or resume, or an order that is in the table. Pointers live as long as the
@@ -79,6 +81,8 @@ void table_record_definition(const struct table_record *record, struct arena *ar
 void table_record_pause(const struct table_record *record, struct arena *arena, struct pause *ret);
 void table_record_order(const struct table_record *record, struct arena *arena, struct order *ret);
 
+// Keeps `live`, the fingerprint of all live records, in step. True when it was otherwise before.
+bool table_record_set_live(struct table_record *record, bool is_live, struct fingerprint *live);
 // Whether it takes part in merging.
 bool table_record_counts(const struct table_record *record);
 // Whether its signer may still make something run.

@@ -6,7 +6,7 @@
 struct table_job *table_find_job(const struct table *table, const char *namespace_name, const char *name)
 {
     struct table_job_key key = {namespace_name, name};
-    return (struct table_job *)(void *)tree_find(&table->jobs, &key);
+    return tree_find(&table->jobs, &key);
 }
 
 const struct definition *table_definition(const struct table *table, struct table_job *job)
@@ -23,40 +23,36 @@ static bool has_live(const struct table_job *job)
     return false;
 }
 
+static struct table_job *job_after(const struct table *table, const struct table_job *job)
+{
+    const struct table_job_key key = table_job_get_key(job);
+    return tree_find_after(&table->jobs, &key);
+}
+
 struct table_job *table_next_job(const struct table *table, const struct table_job *last)
 {
-    struct table_job *job = (struct table_job *)(void *)tree_find_first(&table->jobs);
-    if (last) {
-        struct table_job_key key = table_job_get_key(last);
-        job = (struct table_job *)(void *)tree_find_after(&table->jobs, &key);
-    }
-    while (job && !has_live(job)) {
-        struct table_job_key key = table_job_get_key(job);
-        job = (struct table_job *)(void *)tree_find_after(&table->jobs, &key);
-    }
+    struct table_job *job = last ? job_after(table, last) : tree_find_first(&table->jobs);
+    while (job && !has_live(job))
+        job = job_after(table, job);
     return job;
 }
 
 const struct table_record *table_find_record(const struct table *table, const struct record_id *id)
 {
-    return (const struct table_record *)(const void *)tree_find(&table->records, id);
+    return tree_find(&table->records, id);
 }
 
 const struct table_order *table_find_order(const struct table *table, const struct record_id *id)
 {
-    return (const struct table_order *)(const void *)tree_find(&table->orders, id);
+    return tree_find(&table->orders, id);
 }
 
 const struct table_order *table_next_order(const struct table *table, const struct table_order *last)
 {
-    const struct tree_node *node =
-        last ? tree_find_after(&table->orders, &last->record->id) : tree_find_first(&table->orders);
-    const struct table_order *order = (const struct table_order *)(const void *)node;
-    while (order && !order->record->is_live) {
-        node = tree_find_after(&table->orders, &order->record->id);
-        order = (const struct table_order *)(const void *)node;
-    }
-    return order;
+    do
+        last = last ? tree_find_after(&table->orders, &last->record->id) : tree_find_first(&table->orders);
+    while (last && !last->record->is_live);
+    return last;
 }
 
 bool table_order_is_denied(const struct table_order *order)
@@ -71,27 +67,19 @@ struct hash table_fingerprint(const struct table *table)
     return fingerprint_hash(&table->live);
 }
 
-static int item_order(const void *a, const void *b)
-{
-    return reconcile_item_compare(a, b);
-}
-
 struct reconcile_view table_live(struct table *table)
 {
     if (!table->listed || table->listed_generation != table->generation) {
         free(table->listed);
         table->listed = base_alloc((size_t)table->live.count + 1, sizeof *table->listed);
         table->listed_count = 0;
-        const struct tree_node *node = tree_find_first(&table->records);
-        while (node) {
-            const struct table_record *record = (const struct table_record *)(const void *)node;
+        for (const struct table_record *record = tree_find_first(&table->records); record;
+             record = tree_find_after(&table->records, &record->id))
             if (record->is_live)
                 table->listed[table->listed_count++] =
                     (struct reconcile_item){record->stamp, record->id.hash};
-            node = tree_find_after(&table->records, &record->id);
-        }
         assert(table->listed_count == table->live.count);
-        qsort(table->listed, table->listed_count, sizeof *table->listed, item_order);
+        qsort(table->listed, table->listed_count, sizeof *table->listed, reconcile_item_compare);
         table->listed_generation = table->generation;
     }
     return (struct reconcile_view){table->listed, table->listed_count};

@@ -15,7 +15,7 @@ void tree_init(struct tree *tree, tree_compare *compare)
     *tree = (struct tree){.compare = compare};
 }
 
-struct tree_node *tree_find(const struct tree *tree, const void *key)
+void *tree_find(const struct tree *tree, const void *key)
 {
     struct tree_node *node = tree->root;
     while (node) {
@@ -27,7 +27,7 @@ struct tree_node *tree_find(const struct tree *tree, const void *key)
     return NULL;
 }
 
-struct tree_node *tree_find_first(const struct tree *tree)
+void *tree_find_first(const struct tree *tree)
 {
     struct tree_node *node = tree->root;
     while (node && node->left)
@@ -35,7 +35,7 @@ struct tree_node *tree_find_first(const struct tree *tree)
     return node;
 }
 
-struct tree_node *tree_find_after(const struct tree *tree, const void *key)
+void *tree_find_after(const struct tree *tree, const void *key)
 {
     struct tree_node *best = NULL, *node = tree->root;
     while (node) {
@@ -138,7 +138,7 @@ void tree_add(struct tree *tree, struct tree_node *node, const void *key)
     balance_path(&path);
 }
 
-struct tree_node *tree_remove(struct tree *tree, const void *key)
+void *tree_remove(struct tree *tree, const void *key)
 {
     struct path path;
     path_to(tree, key, &path);
@@ -167,7 +167,7 @@ struct tree_node *tree_remove(struct tree *tree, const void *key)
     return gone;
 }
 
-struct tree_node *tree_take_any(struct tree *tree)
+void *tree_take_any(struct tree *tree)
 {
     struct tree_node **link = &tree->root;
     while (*link && ((*link)->left || (*link)->right))

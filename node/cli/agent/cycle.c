@@ -16,14 +16,13 @@ static int compare(const struct tree_node *node, const void *name)
 
 static struct cycle_job *find(const struct cycle *cycle, const char *name)
 {
-    return (struct cycle_job *)(void *)tree_find(&cycle->jobs, name);
+    return tree_find(&cycle->jobs, name);
 }
 
 // In the order of names; NULL: the first, or no more.
 static struct cycle_job *next_of(const struct cycle *cycle, const struct cycle_job *job)
 {
-    return (struct cycle_job *)(void *)(job ? tree_find_after(&cycle->jobs, job->name)
-                                            : tree_find_first(&cycle->jobs));
+    return job ? tree_find_after(&cycle->jobs, job->name) : tree_find_first(&cycle->jobs);
 }
 
 static void job_free(struct cycle_job *job)
@@ -34,9 +33,8 @@ static void job_free(struct cycle_job *job)
 
 void cycle_deinit(struct cycle *cycle)
 {
-    struct tree_node *node;
-    while ((node = tree_take_any(&cycle->jobs)))
-        job_free((struct cycle_job *)(void *)node);
+    while (cycle->jobs.count)
+        job_free(tree_take_any(&cycle->jobs));
     *cycle = (struct cycle){0};
 }
 
@@ -68,7 +66,7 @@ void cycle_add(struct cycle *cycle, const struct definition *definition)
 
 void cycle_remove(struct cycle *cycle, const char *job)
 {
-    struct cycle_job *gone = (struct cycle_job *)(void *)tree_remove(&cycle->jobs, job);
+    struct cycle_job *gone = tree_remove(&cycle->jobs, job);
     if (gone)
         job_free(gone);
 }

@@ -174,13 +174,10 @@ int nodes_expel(const struct session *session, const struct directory_node *node
     struct node_record record = nodes_record(session, node);
     struct buffer kept = {0};
     const struct tree *records = &session->directory.records;
-    const struct directory_record *admission;
-    for (const struct tree_node *at = tree_find_first(records); at;
-         at = tree_find_after(records, &admission->id)) {
-        admission = (const struct directory_record *)(const void *)at;
+    for (const struct directory_record *admission = tree_find_first(records); admission;
+         admission = tree_find_after(records, &admission->id))
         if (admission->kind == ENVELOPE_ADMISSION && node_id_equal(&admission->signer, &node->id))
             buffer_add(&kept, admission->id.hash.b, AUTHORITY_KEPT_SIZE);
-    }
     bool fits = kept.size <= (size_t)LIMIT_KEPT_COUNT_MAX * AUTHORITY_KEPT_SIZE;
     record.is_expelled = true;
     record.is_purged = is_purged;

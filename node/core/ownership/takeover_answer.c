@@ -36,9 +36,8 @@ static int by_id(const struct tree_node *node, const void *key)
 
 static void answer_free(struct takeover_answer *answer)
 {
-    struct tree_node *node;
-    while ((node = tree_take_any(&answer->records))) {
-        struct takeover_record *record = CONTAINER_OF(node, struct takeover_record, node);
+    while (answer->records.count) {
+        struct takeover_record *record = tree_take_any(&answer->records);
         buffer_deinit(&record->envelope);
         free(record);
     }
@@ -428,12 +427,9 @@ static bool send_records(struct takeovers *takeovers, const struct takeover_answ
 {
     size_t count = 0;
     struct bytes *envelopes = base_alloc(answer->records.count + 1, sizeof *envelopes);
-    struct tree_node *node = tree_find_first(&answer->records);
-    while (node) {
-        const struct takeover_record *record = CONTAINER_OF(node, struct takeover_record, node);
+    for (const struct takeover_record *record = tree_find_first(&answer->records); record;
+         record = tree_find_after(&answer->records, &record->id))
         envelopes[count++] = buffer_view(&record->envelope);
-        node = tree_find_after(&answer->records, &record->id);
-    }
     bool is_sent = replication_send(takeovers->ledger, &answer->to, envelopes, count);
     free(envelopes);
     return is_sent;

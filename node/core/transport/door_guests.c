@@ -19,8 +19,8 @@ const struct directory_record *
 door_guests_next_record(const struct net *net, const struct directory_record *last, enum envelope_kind kind)
 {
     const struct tree *records = &net->self->directory.records;
-    do // its node is the first member of a record
-        last = (const void *)(last ? tree_find_after(records, &last->id) : tree_find_first(records));
+    do
+        last = last ? tree_find_after(records, &last->id) : tree_find_first(records);
     while (last && last->kind != kind);
     return last;
 }
