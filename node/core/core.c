@@ -28,7 +28,6 @@
 #include "node/core/intake/jobs_follow.h"
 #include "node/core/intake/learn.h"
 #include "node/core/intake/past.h"
-#include "node/core/intake/zones_update.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/job/story.h"
@@ -291,7 +290,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
         become_ready(core);
         return;
     case FRAME_ZONE:
-        zones_frame(&core->intake, frame);
+        jobs_follow_zone(&core->intake, frame);
         return;
     case FRAME_FLOOR:
         floor_frame(core, frame);

@@ -5,9 +5,9 @@
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/calendar/zone.h"
 #include "node/core/intake/ask.h"
+#include "node/core/intake/ledger_receive.h"
 #include "node/core/job/blackout.h"
 #include "node/core/ledger/occurrence.h"
-#include "node/core/self/ledger_read.h"
 #include "proto/packet.h"
 #include "tests/unit/support_nodes.h"
 
@@ -391,7 +391,7 @@ void support_room_read(struct support_room *room, uint8_t number, const struct l
     struct buffer body = {0}, envelope = {0};
     ledger_results_encode(result, 1, &body);
     envelope_sign(&signer, ENVELOPE_RESULT, buffer_view(&body), &envelope);
-    bool is_read = ledger_read(&room->self, buffer_view(&envelope), each, context);
+    bool is_read = ledger_receive_read(&room->self, buffer_view(&envelope), each, context);
     assert(is_read);
     buffer_deinit(&envelope);
     buffer_deinit(&body);

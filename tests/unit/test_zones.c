@@ -2,7 +2,7 @@
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/zone.h"
 #include "node/core/intake/intake.h"
-#include "node/core/intake/zones_update.h"
+#include "node/core/intake/jobs_follow.h"
 #include "node/core/self/zones.h"
 #include "tests/unit/support_room.h"
 #include "tests/unit/support_zone.h"
@@ -20,7 +20,7 @@ static void answer(const char *name, struct bytes data)
 {
     struct frame frame = {.kind = FRAME_ZONE, .data = data};
     snprintf(frame.name, sizeof frame.name, "%s", name);
-    zones_frame(&room->intake, &frame);
+    jobs_follow_zone(&room->intake, &frame);
 }
 
 static void answer_with_file(const char *name)

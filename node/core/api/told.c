@@ -4,8 +4,8 @@
 #include "node/core/api/api.h"
 #include "node/core/client/answer.h"
 #include "node/core/event.h"
+#include "node/core/intake/ledger_receive.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/ledger_read.h"
 #include "node/core/self/self.h"
 #include "proto/arena.h"
 #include "proto/bytes.h"
@@ -95,7 +95,7 @@ bool told_received(struct api *api, const struct node_id *from, struct bytes bod
     if (at != SIZE_MAX) {
         struct telling telling = {api, told.number, from};
         for (size_t i = 0; i < told.envelopes.count; i++)
-            if (!ledger_read(api->self, told.envelopes.items[i], told_row, &telling))
+            if (!ledger_receive_read(api->self, told.envelopes.items[i], told_row, &telling))
                 api->self->rejected++;
         for (size_t i = 0; i < told.story_count; i++)
             take_story(&telling, &told.stories[i]);

@@ -5,6 +5,7 @@
 #ifndef NODE_CORE_INTAKE_JOBS_FOLLOW_H
 #define NODE_CORE_INTAKE_JOBS_FOLLOW_H
 
+struct frame;
 struct intake;
 struct job;
 struct table_job;
@@ -17,7 +18,8 @@ void jobs_tick(struct intake *intake, struct job *job);
 // Time has jumped. A schedule that was signed under a clock far ahead begins now, and not in years; where
 // that was our own mistake it is taken back.
 void jobs_follow_time(struct intake *intake);
-// A zone that some job waits for is here, or changed.
-void jobs_zone_changed(struct intake *intake, const char *zone);
+// FRAME_ZONE: a zone as it is in its file, or the version of all of them. Jobs that go by it are compiled
+// anew, and the others are told where this machine does not know it (self/zones.h).
+void jobs_follow_zone(struct intake *intake, const struct frame *frame);
 
 #endif

@@ -14,12 +14,35 @@
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/provisional.h"
 #include "node/core/replication/replication.h"
-#include "node/core/self/ledger_read.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "proto/arena.h"
+#include "proto/bytes.h"
+#include "proto/envelope.h"
 #include "proto/ids.h"
 #include "proto/message.h"
+
+bool ledger_receive_read(struct self *self, struct bytes bytes,
+                         void (*each)(void *context, const struct event_row *row), void *context)
+{
+    struct envelope envelope;
+    struct record_id id;
+    struct row_list items;
+    struct arena arena = {0};
+    if (envelope_parse(bytes, &envelope))
+        return false;
+    const struct directory_node *node = directory_find(&self->directory, &envelope.signer);
+    if (!node || node->is_purged || envelope_verify(&envelope, &self->fleet, &node->key, &id))
+        return false;
+    struct event_row row = {.envelope = bytes, .record = id.hash, .signer = envelope.signer};
+    bool is_read = row_list_decode(&envelope, &arena, &items) == 0;
+    for (size_t i = 0; is_read && i < items.count; i++) {
+        row_list_get(&items, i, &row);
+        each(context, &row);
+    }
+    arena_deinit(&arena);
+    return is_read && items.count > 0;
+}
 
 struct learning {
     struct intake *intake;
@@ -121,7 +144,7 @@ bool ledger_receive(struct intake *intake, const struct node_id *from, struct by
         replication_settled(intake->ledger); // what was not stored waits for no write
     for (size_t i = 0; is_well_formed && i < list.count; i++) {
         struct learning learning = {.intake = intake, .from = from};
-        if (!ledger_read(intake->self, list.items[i], learn_item, &learning) || is_void(&learning)) {
+        if (!ledger_receive_read(intake->self, list.items[i], learn_item, &learning) || is_void(&learning)) {
             intake->self->rejected++;
             continue;
         }
@@ -163,7 +186,7 @@ bool ledger_receive_provisional(struct intake *intake, const struct node_id *fro
     struct learning learning = {.intake = intake, .from = from};
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
     for (size_t i = 0; is_well_formed && i < list.count; i++)
-        if (!ledger_read(intake->self, list.items[i], receive_item, &learning))
+        if (!ledger_receive_read(intake->self, list.items[i], receive_item, &learning))
             intake->self->rejected++;
     arena_deinit(&arena);
     return is_well_formed;

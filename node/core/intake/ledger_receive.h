@@ -7,8 +7,16 @@
 
 #include "proto/bytes.h"
 
+struct event_row;
 struct intake;
 struct node_id;
+struct self;
+
+// Verifies a record, which holds many items of one kind, and calls `each` for every item: as the row that
+// this disk would tell, valid during the call, so what peers send and what was stored teach in the same way.
+// False: not to be believed, or nothing is in it; then `each` was not called.
+bool ledger_receive_read(struct self *self, struct bytes envelope,
+                         void (*each)(void *context, const struct event_row *row), void *context);
 
 // Messages; false: malformed.
 bool ledger_receive(struct intake *intake, const struct node_id *from, struct bytes body);

@@ -1,7 +1,7 @@
 // zones.h - the time zones jobs name, as the runner read them from this machine.
 //
 // Only the runner reads zone files; both processes compute with the same bytes. A zone is asked for
-// once and comes again whenever its file changes (intake/zones_update.h). The others are told which ones are
+// once and comes again whenever its file changes (intake/jobs_follow.h). The others are told which ones are
 // unknown here, because such a node cannot own the jobs that go by them (job/owner.h).
 #ifndef NODE_CORE_SELF_ZONES_H
 #define NODE_CORE_SELF_ZONES_H
