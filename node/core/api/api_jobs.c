@@ -49,16 +49,13 @@ static int64_t next_due_ms(const struct api *api, const struct job *job)
     return next_ms;
 }
 
-struct names {
-    const char *list[OWNER_KEEPER_COUNT];
-    size_t count;
-};
-
-static const char *name_rank(struct api *api, const struct owner_rank *rank, struct names *keepers)
+// The names of the keepers; returns that of the owner, "" where there is none.
+static const char *name_rank(struct api *api, const struct owner_rank *rank,
+                             const char *keepers[OWNER_KEEPER_COUNT])
 {
     for (size_t i = 0; i < rank->count; i++)
-        keepers->list[keepers->count++] = fleet_node_name(api->fleet, &rank->nodes[i]);
-    return rank->count && !rank->nobody_eligible ? keepers->list[0] : "";
+        keepers[i] = fleet_node_name(api->fleet, &rank->nodes[i]);
+    return rank->count && !rank->nobody_eligible ? keepers[0] : "";
 }
 
 // As whoever sees to it says: this node, or those that were asked just now.
@@ -97,7 +94,7 @@ static struct control_reply signed_of(const struct job *job, struct signed_recor
 static void reply_job(struct api *api, uint64_t client, const struct job *job, struct signed_records *room)
 {
     const struct jobs_last last = last_of(job);
-    struct names keepers = {0};
+    const char *keepers[OWNER_KEEPER_COUNT] = {0};
     struct owner_rank rank;
     char blackout[BLACKOUT_TEXT_ROOM];
     owner_rank(api->jobs, job, NULL, 0, &rank);
@@ -106,9 +103,9 @@ static void reply_job(struct api *api, uint64_t client, const struct job *job, s
     struct control_reply reply = signed_of(job, room);
     struct control_job *out = &reply.is.job;
     out->running = job->live > 0;
-    out->owner = name_rank(api, &rank, &keepers);
-    out->keepers = keepers.list;
-    out->keeper_count = keepers.count;
+    out->owner = name_rank(api, &rank, keepers);
+    out->keepers = keepers;
+    out->keeper_count = rank.count;
     out->next_ms = next_due_ms(api, job);
     out->last_due_ms = last.due_ms;
     out->last_status = last.status;
@@ -130,8 +127,7 @@ void api_jobs_done(struct api *api, struct answer *answer)
         answer->poll_ms = api->self->now_ms;
         return;
     }
-    answer_last(api->answers, answer->client, 0, "%s", "");
-    answer_end(api->answers, answer);
+    answer_close(api->answers, answer, 0, "%s", "");
 }
 
 static struct job *find_or_refuse(struct api *api, uint64_t client, const char *name)
@@ -208,22 +204,20 @@ void api_owner(struct api *api, uint64_t client, const struct control_request *r
     if (!job)
         return;
     struct node_id without[CONTROL_NAME_COUNT_MAX];
-    size_t count = 0;
     for (size_t i = 0; i < request->name_count; i++) {
-        if (!fleet_find_node(api->fleet, request->names[i], &without[count])) {
+        if (!fleet_find_node(api->fleet, request->names[i], &without[i])) {
             answer_last(api->answers, client, 4, "there is no node %s; `katydid members` lists them",
                         request->names[i]);
             return;
         }
-        count++;
     }
     struct owner_rank rank;
-    struct names keepers = {0};
-    owner_rank(api->jobs, job, without, count, &rank);
+    const char *keepers[OWNER_KEEPER_COUNT] = {0};
+    owner_rank(api->jobs, job, without, request->name_count, &rank);
     struct control_reply reply = {.kind = CONTROL_REPLY_OWNER,
-                                  .is.owner = {.job = job->name, .owner = name_rank(api, &rank, &keepers)}};
-    reply.is.owner.keepers = keepers.list;
-    reply.is.owner.keeper_count = keepers.count;
+                                  .is.owner = {.job = job->name, .owner = name_rank(api, &rank, keepers)}};
+    reply.is.owner.keepers = keepers;
+    reply.is.owner.keeper_count = rank.count;
     answer_reply(api->answers, client, &reply);
     answer_last(api->answers, client, 0, "%s", "");
 }

@@ -47,19 +47,18 @@ static uint32_t block_step_ms(const struct definition_trigger *trigger)
     return is_dense ? (uint32_t)trigger->period_ms : 0;
 }
 
-static void compile(struct job *job, const struct definition *signed_, struct jobs_slot *slot,
+static void compile(struct job *job, const struct definition *definition, struct jobs_slot *slot,
                     const struct zone *zone)
 {
     struct trigger_error error;
-    struct definition begun = *signed_;
-    const struct definition *definition = &begun;
+    struct definition begun = *definition;
     const struct definition_trigger *trigger = &definition->triggers[slot->trigger];
     begun.since = job->since;
     slot->block_step_ms = block_step_ms(trigger);
     slot->end_period_ms = trigger->from_end ? (int64_t)trigger->period_ms : 0;
-    int outcome = due_open(definition, slot->trigger, zone, &slot->compiled, &error);
+    int outcome = due_open(&begun, slot->trigger, zone, &slot->compiled, &error);
     if (outcome == DUE_NO_CALENDAR)
-        outcome = blackout_open(definition, zone, &slot->barred, &error);
+        outcome = blackout_open(&begun, zone, &slot->barred, &error);
     if (outcome == DUE_REFUSED)
         jobs_set_problem(job, "trigger %u: %.200s", slot->trigger + 1u, error.text);
 }
@@ -174,11 +173,6 @@ static bool needs_clock(const struct definition *definition)
     return needs;
 }
 
-static bool waits(const struct definition *definition)
-{
-    return due_count_calendars(definition) < definition->trigger_count;
-}
-
 // Who comes after others is known in cause/ends.h.
 static void follow_ends(struct intake *intake, struct job *job, const struct definition *definition)
 {
@@ -220,7 +214,7 @@ static void follow_definition(struct intake *intake, struct job *job, struct tab
     job->definition_id = row->active->id.hash;
     job->signer = table_record_signer(row->active);
     job->schedule_version = definition->schedule_version;
-    job->waits = waits(definition);
+    job->waits = due_count_calendars(definition) < definition->trigger_count;
     follow_ends(intake, job, definition);
     job->needs_clock = needs_clock(definition);
     job->zone_tag = jobs_zone_tag(definition);

@@ -75,24 +75,21 @@ static int compare(const void *element, const void *name)
     return strcmp((*job)->name, name);
 }
 
-static size_t position(const struct jobs *jobs, const char *name, bool *ret_found)
+static bool find(const struct jobs *jobs, const char *name, size_t *ret_at)
 {
-    size_t at;
-    *ret_found = sorted_find(SORTED(jobs->items, jobs->count, compare), name, &at);
-    return at;
+    return sorted_find(SORTED(jobs->items, jobs->count, compare), name, ret_at);
 }
 
 struct job *jobs_find(const struct jobs *jobs, const char *name)
 {
-    bool found;
-    size_t at = position(jobs, name, &found);
-    return found ? jobs->items[at] : NULL;
+    size_t at;
+    return find(jobs, name, &at) ? jobs->items[at] : NULL;
 }
 
 size_t jobs_count_up_to(const struct jobs *jobs, const char *name)
 {
-    bool found;
-    size_t at = position(jobs, name, &found);
+    size_t at;
+    bool found = find(jobs, name, &at);
     return at + found;
 }
 
@@ -110,9 +107,8 @@ static uint32_t take_index(struct jobs *jobs, struct job *job)
 
 struct job *jobs_get(struct jobs *jobs, const char *name)
 {
-    bool found;
-    size_t at = position(jobs, name, &found);
-    if (found)
+    size_t at;
+    if (find(jobs, name, &at))
         return jobs->items[at];
     struct job **place = SORTED_INSERT(jobs->items, jobs->count, jobs->capacity, at);
     size_t name_size = strlen(name) + 1;
@@ -123,10 +119,12 @@ struct job *jobs_get(struct jobs *jobs, const char *name)
     return job;
 }
 
-static void forget(struct jobs *jobs, struct job *job)
+void jobs_forget_if_gone(struct jobs *jobs, struct job *job)
 {
-    bool found;
-    size_t at = position(jobs, job->name, &found);
+    if (job->row || job->live)
+        return;
+    size_t at;
+    bool found = find(jobs, job->name, &at);
     assert(found && !job->follows);
     assert(jobs->by_index[job->index] == job);
     SORTED_REMOVE(jobs->items, jobs->count, at);
@@ -134,12 +132,6 @@ static void forget(struct jobs *jobs, struct job *job)
     jobs->free_index = MIN_OF(jobs->free_index, (size_t)job->index);
     heap_remove(&jobs->due, job->index);
     job_free(job);
-}
-
-void jobs_forget_if_gone(struct jobs *jobs, struct job *job)
-{
-    if (!job->row && !job->live)
-        forget(jobs, job);
 }
 
 struct node_id jobs_target(const struct jobs *jobs, const struct job *job)

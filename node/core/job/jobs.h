@@ -29,8 +29,8 @@ struct table_job;
 // One trigger of a job, for one target: up to which due time it is decided.
 struct jobs_slot {
     uint16_t trigger;        // index in the definition
-    int64_t end_period_ms;   // its period counts from the end of a run (fixed_delay.h); 0: it does not
     uint32_t block_step_ms;  // its due times are this far apart and claimed in blocks; 0: one by one
+    int64_t end_period_ms;   // its period counts from the end of a run (fixed_delay.h); 0: it does not
     struct due *compiled;    // owned; NULL: no calendar, or it cannot be computed
     struct blackout *barred; // owned; of a trigger without one; NULL: whenever something happens is fine
     int64_t decided_ms; // claimed or judged up to here, events as well; never falls within a schedule version
@@ -48,9 +48,9 @@ struct jobs_slot {
 struct jobs_pending {
     struct known_key key;
     uint32_t attempt;
+    uint8_t cause;    // enum frame_cause
     int64_t start_ms; // wall: due time, or later for a retry
     uint64_t step_ms; // to the next due time where these come every few seconds; 0: they do not
-    uint8_t cause;    // enum frame_cause
 };
 
 struct jobs_stall {            // see schedule/stall.h
@@ -89,7 +89,7 @@ struct jobs_last {  // how it went last
     enum ledger_status status;
 };
 
-struct job {
+struct job {          // small fields stand together, in eights of bytes
     const char *name; // "namespace/name"; behind this struct
     uint64_t life;
     struct table_job *row;           // the table's; NULL while the name is deleted
@@ -101,26 +101,30 @@ struct job {
     uint64_t schedule_version;
     uint64_t since, signed_since; // stamps: what it starts for lies after the first; see jobs_follow_time
     uint64_t max_clock_error_ms;  // 0: no bound
-    bool is_each;                 // every matching node sees to its own due times
-    bool is_anywhere;             // it names no node and no labels
-    bool waits;                   // some trigger of it waits for something to happen
-    bool follows;                 // some trigger of it comes after other jobs (cause/ends.h)
-    bool is_hook;                 // and one after everybody (cause/upstream.h)
-    bool awaits_boot;             // for this boot of the machine (trigger/triggers.h)
-    bool needs_clock;             // it goes by the calendar: owned only where the clock is trusted
-    uint32_t zone_tag;            // and where its time zone is known (proto/member.h); 0: it needs none
     bool is_paused;
+    bool is_each;            // every matching node sees to its own due times
+    bool is_anywhere;        // it names no node and no labels
+    bool waits;              // some trigger of it waits for something to happen
+    bool follows;            // some trigger of it comes after other jobs (cause/ends.h)
+    bool is_hook;            // and one after everybody (cause/upstream.h)
+    bool awaits_boot;        // for this boot of the machine (trigger/triggers.h)
+    bool needs_clock;        // it goes by the calendar: owned only where the clock is trusted
+    uint32_t zone_tag;       // and where its time zone is known (proto/member.h); 0: it needs none
     bool is_denied;          // its signer is revoked, or it needs what this build has not
     bool is_over;            // the term of its signer has ended
+    bool is_shown;           // the runner was shown a definition of it
+    bool settles;            // no node may own it, and this one is the first keeper
     char *problem;           // owned; why it cannot be scheduled here; NULL: nothing
     uint64_t zone_wanted_ms; // monotonic: since when it waits for its time zone; 0: it does not
 
     struct jobs_stall *stall; // owned; it stands still; NULL: it goes on
-    bool settles;             // no node may own it, and this one is the first keeper
 
     struct tenure tenure;
     struct jobs_asked *asked; // owned; while taking
     size_t asked_count, asked_capacity;
+    uint32_t index;           // in jobs.by_index and in the heap
+    bool is_in_line;          // whose it is has to be worked out anew (owner.h)
+    bool has_unsent;          // somebody is to be asked about it (ownership/takeover.h)
     uint8_t round;            // of the present take: what its answers told may have to be asked about
     uint8_t anew;             // enum takeover_anew: why it takes what it had already
     uint64_t retry_ms;        // monotonic: take again then, if still named; 0: no
@@ -132,10 +136,6 @@ struct job {
     struct jobs_pending *pending; // owned, by start_ms
     size_t pending_count, pending_capacity;
     struct known known;
-    uint32_t index;        // in jobs.by_index and in the heap
-    bool is_in_line;       // whose it is has to be worked out anew (owner.h)
-    bool is_shown;         // the runner was shown a definition of it
-    bool has_unsent;       // somebody is to be asked about it (ownership/takeover.h)
     size_t live;           // runs of it here
     uint64_t ends_seen;    // of ends: up to which serial it looked
     struct jobs_last last; // as this node's ledger has it

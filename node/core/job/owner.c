@@ -164,7 +164,7 @@ bool owner_has_work(const struct jobs *jobs)
 
 void owners_deinit(struct owners *owners)
 {
-    owner_view_deinit(&owners->view);
+    free(owners->view.nodes);
     free(owners->line);
     *owners = (struct owners){0};
 }

@@ -16,12 +16,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-void owner_view_deinit(struct owner_view *view)
-{
-    free(view->nodes);
-    *view = (struct owner_view){0};
-}
-
 // When a node that came back into this view may own again; 0: it may now. Those that were there when this
 // node itself came are no newcomers. This node asks itself nothing: if somebody took its jobs while it was
 // away, its `take` is refused, and then it waits (ownership/takeover.c).

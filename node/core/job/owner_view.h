@@ -34,7 +34,6 @@ struct owner_view {
     } key;
 };
 
-void owner_view_deinit(struct owner_view *view);
 // A hash over all that gossip tells of the nodes and that bears on the jobs of anybody. Members change all
 // the time; as long as this stays, no job needs a look.
 struct hash owner_view_print(const struct jobs *jobs);

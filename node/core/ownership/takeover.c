@@ -96,6 +96,11 @@ bool takeover_asks(const struct job *job, const struct node_id *id)
     return find_asked(job, id) != NULL;
 }
 
+static bool is_awaited(const struct takeovers *takeovers, const struct jobs_asked *asked)
+{
+    return !asked->answered && !fleet_is_gone(takeovers->fleet, &asked->id);
+}
+
 static void note_unsent(struct takeovers *takeovers, struct job *job)
 {
     takeovers->is_urgent |= job->tenure.epoch.number > 1;
@@ -199,7 +204,7 @@ void takeover_check(struct takeovers *takeovers, struct job *job)
     if (job->tenure.role != TENURE_TAKING)
         return;
     for (size_t i = 0; i < job->asked_count; i++)
-        if (!job->asked[i].answered && !fleet_is_gone(takeovers->fleet, &job->asked[i].id))
+        if (is_awaited(takeovers, &job->asked[i]))
             return;
     if (job->round < TAKEOVER_ROUND_MAX && has_news(takeovers, job))
         next_round(takeovers, job);
@@ -244,8 +249,7 @@ static struct jobs_asked *find_unsent(struct takeovers *takeovers, const struct 
 {
     for (size_t i = 0; job && job->tenure.role == TENURE_TAKING && i < job->asked_count; i++) {
         struct jobs_asked *asked = &job->asked[i];
-        if (!asked->sent && !asked->answered && (!to || node_id_equal(&asked->id, to)) &&
-            !fleet_is_gone(takeovers->fleet, &asked->id))
+        if (!asked->sent && (!to || node_id_equal(&asked->id, to)) && is_awaited(takeovers, asked))
             return asked;
     }
     return NULL;
@@ -354,7 +358,7 @@ void takeover_tick(struct takeovers *takeovers)
 void takeover_keep_job(struct takeovers *takeovers, struct job *job)
 {
     for (size_t k = 0; job->tenure.role == TENURE_TAKING && k < job->asked_count; k++)
-        if (!job->asked[k].answered && !fleet_is_gone(takeovers->fleet, &job->asked[k].id))
+        if (is_awaited(takeovers, &job->asked[k]))
             ask_again(takeovers, job, &job->asked[k]);
     takeover_check(takeovers, job);
     if (job->retry_ms && takeovers->self->now_ms >= job->retry_ms) {
