@@ -3,7 +3,6 @@
 #include "crdt/stamp.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #define HOUR_MS      (3600LL * 1000)
 #define TABLE_OLD_MS (35 * 24 * HOUR_MS)

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "proto/limits.h"
 #include "proto/wire.h"
 
 // ---- what messages are made of, each for both directions ----

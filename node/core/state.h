@@ -17,8 +17,6 @@
 #include "node/core/self/self.h"
 #include "node/core/transport/net.h"
 
-struct frame;
-
 struct core {
     struct self self;
     struct fleet fleet;

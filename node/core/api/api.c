@@ -11,9 +11,6 @@
 #include "node/core/ledger/row.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/self.h"
-#include "proto/control.h"
-#include "proto/ids.h"
-#include "proto/ledger.h"
 #include "proto/message.h"
 
 #include <stdlib.h>

@@ -19,8 +19,6 @@ struct jobs;
 struct ledger;
 struct message_latest;
 struct net;
-struct node_id;
-struct run_id;
 struct runs;
 struct self;
 

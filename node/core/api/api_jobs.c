@@ -10,9 +10,6 @@
 #include "node/core/job/owner.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/self.h"
-#include "proto/bytes.h"
-#include "proto/control.h"
-#include "proto/ids.h"
 
 #include <stdio.h>
 

@@ -4,7 +4,6 @@
 #include "crdt/directory_node.h"
 #include "gossip/gossip.h"
 #include "node/core/client/answer.h"
-#include "node/core/effect.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/job/story.h"
@@ -15,9 +14,6 @@
 #include "node/core/run/runs.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "proto/bytes.h"
-#include "proto/control.h"
-#include "proto/ids.h"
 
 enum {
     ANSWER_DRAIN_POLL_MS = 100,

@@ -8,10 +8,6 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/run/runs.h"
 #include "node/core/self/self.h"
-#include "proto/bytes.h"
-#include "proto/control.h"
-#include "proto/ids.h"
-#include "proto/ledger.h"
 
 #include <stdio.h>
 #include <string.h>

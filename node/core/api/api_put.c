@@ -9,13 +9,8 @@
 #include "node/core/self/clock.h"
 #include "node/core/self/intake_outcome.h"
 #include "node/core/self/self.h"
-#include "proto/arena.h"
-#include "proto/bytes.h"
 #include "proto/change.h"
-#include "proto/control.h"
 #include "proto/envelope.h"
-#include "proto/limits.h"
-#include "proto/name.h"
 
 static bool is_run_order(const struct envelope *envelope)
 {

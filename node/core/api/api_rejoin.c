@@ -7,9 +7,6 @@
 #include "node/core/self/self.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/net.h"
-#include "proto/address.h"
-#include "proto/control.h"
-#include "proto/limits.h"
 
 enum {
     ANSWER_REJOIN_POLL_MS = 250,

@@ -1,7 +1,6 @@
 #include "node/core/api/api.h"
 
 #include "crdt/table.h"
-#include "node/core/calendar/text/trigger_text.h"
 #include "node/core/client/answer.h"
 #include "node/core/effect.h"
 #include "node/core/intake/ask.h"
@@ -11,11 +10,6 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/run/runs.h"
 #include "node/core/self/self.h"
-#include "proto/bytes.h"
-#include "proto/control.h"
-#include "proto/definition.h"
-#include "proto/ids.h"
-#include "proto/ledger.h"
 
 #include <stdio.h>
 

@@ -11,9 +11,6 @@
 #include "node/core/client/answer.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/door_guests.h"
-#include "proto/bytes.h"
-#include "proto/control.h"
-#include "proto/ids.h"
 
 static void reply_record(struct api *api, uint64_t client, struct bytes envelope)
 {

@@ -13,12 +13,7 @@
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/net.h"
-#include "proto/address.h"
-#include "proto/control.h"
 #include "proto/frame.h"
-#include "proto/ids.h"
-#include "proto/limits.h"
-#include "proto/member.h"
 
 static void count_jobs(const struct api *api, struct control_status *status)
 {

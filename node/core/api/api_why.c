@@ -2,7 +2,6 @@
 
 #include "crdt/stamp.h"
 #include "node/core/calendar/due.h"
-#include "node/core/calendar/text/trigger_text.h"
 #include "node/core/client/answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
@@ -15,12 +14,6 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/run/runs.h"
 #include "node/core/self/self.h"
-#include "proto/bytes.h"
-#include "proto/control.h"
-#include "proto/definition.h"
-#include "proto/ids.h"
-#include "proto/ledger.h"
-#include "proto/limits.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -8,7 +8,6 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/self/self.h"
 #include "proto/arena.h"
-#include "proto/bytes.h"
 #include "proto/ids.h"
 #include "proto/limits.h"
 #include "proto/message.h"

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "crdt/stamp.h"
-#include "proto/name.h"
 
 struct blackout {
     struct trigger *starts; // owned; NULL: one stretch from from_ms on

@@ -4,7 +4,6 @@
 
 #include "node/core/calendar/at.h"
 #include "node/core/calendar/calendar.h"
-#include "node/core/calendar/cron.h"
 #include "node/core/calendar/every.h"
 #include "node/core/calendar/text/explain.h"
 #include "proto/limits.h"

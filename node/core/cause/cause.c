@@ -9,7 +9,6 @@
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/self/self.h"
-#include "proto/ids.h"
 
 #include <stdio.h>
 #include <string.h>

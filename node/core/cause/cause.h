@@ -11,7 +11,6 @@
 #include "proto/frame.h"
 
 struct causes;
-struct hash;
 struct job;
 
 enum {

@@ -9,7 +9,6 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
-#include "proto/definition.h"
 #include "proto/sorted.h"
 
 #include <stdio.h>

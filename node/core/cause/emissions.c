@@ -8,7 +8,6 @@
 #include "node/core/self/clock.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "proto/ids.h"
 
 #include <stdio.h>
 

@@ -18,7 +18,6 @@
 #include "proto/bytes.h"
 
 struct causes;
-struct hash;
 
 enum {
     EMISSIONS_LOOK_MS = 50,

@@ -16,7 +16,6 @@
 #include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
 #include "proto/frame.h"
-#include "proto/name.h"
 #include "proto/sorted.h"
 
 #include <stdio.h>

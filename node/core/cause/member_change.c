@@ -1,6 +1,5 @@
 #include "node/core/cause/member_change.h"
 
-#include "proto/base.h"
 #include "proto/definition.h"
 
 struct hash member_change_cause(const struct frame_member *change)

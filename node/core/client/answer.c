@@ -1,15 +1,8 @@
 #include "node/core/client/answer.h"
 
 #include "node/core/event.h"
-#include "node/core/ledger/history.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "proto/bytes.h"
-#include "proto/control.h"
-#include "proto/ids.h"
-#include "proto/ledger.h"
-#include "proto/limits.h"
-#include "proto/name.h"
 #include "proto/sorted.h"
 
 #include <stdio.h>

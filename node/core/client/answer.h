@@ -14,7 +14,6 @@
 #include "proto/name.h"
 
 struct event_row;
-struct ledger_segment;
 struct self;
 
 enum answer_stage {

@@ -6,17 +6,10 @@
 #include "node/core/inbox/links_lost.h"
 #include "node/core/inbox/twin.h"
 #include "node/core/job/story.h"
-#include "node/core/membership/fleet.h"
 #include "node/core/self/outbox.h"
-#include "node/core/self/self.h"
 #include "node/core/state.h"
 #include "node/core/transport/discovery.h"
-#include "node/core/transport/net.h"
 #include "node/core/transport/peers.h"
-#include "proto/address.h"
-#include "proto/beacon.h"
-#include "proto/ids.h"
-#include "proto/limits.h"
 
 #include <string.h>
 

@@ -7,17 +7,10 @@
 #include "gossip/members.h"
 #include "node/core/effect.h"
 #include "node/core/job/story.h"
-#include "node/core/membership/fleet.h"
-#include "node/core/ownership/takeover.h"
 #include "node/core/self/outbox.h"
-#include "node/core/self/self.h"
 #include "node/core/state.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/sync.h"
-#include "proto/bytes.h"
-#include "proto/ids.h"
-#include "proto/message.h"
-#include "proto/stream.h"
 
 enum { EXPELLED_PROOF_BYTES_MAX = 48 * 1024 };
 

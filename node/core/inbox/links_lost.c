@@ -3,8 +3,6 @@
 #include "node/core/api/told.h"
 #include "node/core/state.h"
 #include "node/core/transport/links.h"
-#include "node/core/transport/net.h"
-#include "proto/ids.h"
 
 void links_closed(struct core *core, uint64_t id)
 {

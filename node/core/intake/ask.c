@@ -17,7 +17,6 @@
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
 #include "proto/control.h"
-#include "proto/limits.h"
 #include "proto/message.h"
 
 #include <stdio.h>

@@ -20,9 +20,7 @@
 #include "node/core/transport/net.h"
 #include "proto/authority.h"
 #include "proto/envelope.h"
-#include "proto/ids.h"
 #include "proto/join.h"
-#include "proto/limits.h"
 #include "proto/message.h"
 #include "proto/token.h"
 

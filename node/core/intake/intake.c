@@ -22,7 +22,6 @@
 #include "node/core/trigger/orders.h"
 #include "proto/arena.h"
 #include "proto/envelope.h"
-#include "proto/ids.h"
 #include "proto/message.h"
 
 // What proves other nodes it is shown with what they said (runner_feed_node), and has no use for before.

@@ -17,7 +17,6 @@ struct fleet;
 struct jobs;
 struct ledger;
 struct net;
-struct node_id;
 struct runs;
 struct schedule;
 struct self;

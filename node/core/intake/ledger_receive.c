@@ -17,7 +17,6 @@
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "proto/arena.h"
-#include "proto/bytes.h"
 #include "proto/envelope.h"
 #include "proto/ids.h"
 #include "proto/message.h"

@@ -5,12 +5,10 @@
 #include "gossip/random.h"
 #include "gossip/rendezvous.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner_view.h"
 #include "node/core/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
-#include "proto/ids.h"
 #include "proto/member.h"
 
 #include <stdlib.h>

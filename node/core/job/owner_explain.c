@@ -10,7 +10,6 @@
 #include "node/core/self/self.h"
 #include "proto/authority.h"
 #include "proto/definition.h"
-#include "proto/ids.h"
 #include "proto/name.h"
 
 #include <stdio.h>

@@ -10,10 +10,8 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
-#include "proto/ids.h"
 #include "proto/member.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 // When a node that came back into this view may own again; 0: it may now. Those that were there when this

@@ -2,8 +2,6 @@
 
 #include "node/core/ledger/occurrence.h"
 #include "node/core/ledger/row.h"
-#include "proto/ids.h"
-#include "proto/ledger.h"
 #include "proto/sorted.h"
 
 #include <stdio.h>

@@ -1,6 +1,5 @@
 #include "node/core/ledger/occurrence.h"
 
-#include "proto/ids.h"
 #include "proto/ledger.h"
 
 #include <string.h>

@@ -2,8 +2,6 @@
 
 #include "node/core/ledger/known.h"
 #include "proto/definition.h"
-#include "proto/ids.h"
-#include "proto/ledger.h"
 
 #define DAY_MS (24 * 3600 * 1000LL)
 

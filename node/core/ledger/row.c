@@ -2,7 +2,6 @@
 
 #include "node/core/ledger/occurrence.h"
 #include "proto/envelope.h"
-#include "proto/ledger.h"
 
 #include <string.h>
 

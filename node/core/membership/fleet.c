@@ -9,8 +9,6 @@
 #include "node/core/self/clock.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "proto/arena.h"
-#include "proto/ids.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -17,13 +17,9 @@
 #include "proto/limits.h"
 #include "proto/member.h"
 
-struct control_member;
-struct control_status;
 struct directory_node;
 struct gossip;
 struct gossip_record;
-struct node_id;
-struct record_id;
 struct self;
 
 enum {

@@ -9,8 +9,6 @@
 #include "node/core/event.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
-#include "proto/control.h"
-#include "proto/ids.h"
 
 #include <string.h>
 

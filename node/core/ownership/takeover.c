@@ -16,7 +16,6 @@
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/trigger/triggers.h"
-#include "proto/arena.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -19,9 +19,7 @@
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
-#include "proto/arena.h"
 #include "proto/change.h"
-#include "proto/limits.h"
 
 #include <stdlib.h>
 #include <string.h>

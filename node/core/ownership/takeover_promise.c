@@ -1,7 +1,6 @@
 #include "node/core/ownership/takeover.h"
 
 #include "crdt/table_job.h"
-#include "node/core/effect.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/membership/fleet.h"

@@ -1,19 +1,12 @@
 #include "node/core/replication/anti_entropy.h"
 
-#include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/replication/anti_entropy_settled.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/replication.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
-#include "proto/bytes.h"
-#include "proto/ids.h"
-#include "proto/limits.h"
-#include "proto/message.h"
 
 #include <stdio.h>
 #include <stdlib.h>

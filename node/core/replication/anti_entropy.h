@@ -34,7 +34,6 @@
 #include "proto/message.h"
 #include "proto/name.h"
 
-struct event_row;
 struct ledger;
 
 enum {

@@ -3,16 +3,11 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "gossip/random.h"
-#include "node/core/effect.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/replication/anti_entropy_settled.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "proto/bytes.h"
-#include "proto/ids.h"
 
 #include <stdlib.h>
 #include <string.h>

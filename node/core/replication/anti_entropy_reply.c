@@ -1,15 +1,10 @@
 #include "node/core/replication/anti_entropy.h"
 
-#include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
-#include "proto/arena.h"
-#include "proto/bytes.h"
-#include "proto/ids.h"
-#include "proto/message.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,8 +1,6 @@
 #include "node/core/replication/anti_entropy_settled.h"
 
-#include "node/core/job/owner.h"
 #include "node/core/ledger/occurrence.h"
-#include "proto/ids.h"
 #include "proto/sorted.h"
 
 #include <stdlib.h>

@@ -8,8 +8,6 @@
 
 #include "node/core/job/owner.h"
 
-struct node_id;
-
 struct anti_entropy_settled_keepers {  // of a job, this node too
     uint32_t keys[OWNER_KEEPER_COUNT]; // ascending; 0: none
     bool is_each;                      // every node writes about it

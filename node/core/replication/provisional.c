@@ -1,7 +1,6 @@
 #include "node/core/replication/provisional.h"
 
 #include "node/core/effect.h"
-#include "node/core/event.h"
 #include "node/core/ledger/known.h"
 #include "node/core/ledger/row.h"
 #include "node/core/membership/fleet.h"
@@ -11,9 +10,6 @@
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
-#include "proto/bytes.h"
-#include "proto/envelope.h"
-#include "proto/ids.h"
 #include "proto/message.h"
 #include "proto/sorted.h"
 

@@ -7,13 +7,10 @@
 #include "node/core/replication/ledger.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
-#include "proto/bytes.h"
-#include "proto/ids.h"
 #include "proto/message.h"
 #include "proto/sorted.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 static void item_free(struct replication_item *item)
 {

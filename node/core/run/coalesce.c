@@ -6,11 +6,7 @@
 #include "node/core/replication/provisional.h"
 #include "node/core/run/runs.h"
 #include "node/core/self/self.h"
-#include "proto/bytes.h"
 #include "proto/envelope.h"
-#include "proto/ids.h"
-#include "proto/ledger.h"
-#include "proto/limits.h"
 #include "proto/sorted.h"
 
 #include <stdlib.h>

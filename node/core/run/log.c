@@ -7,12 +7,9 @@
 #include "node/core/run/runs.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "proto/bytes.h"
 #include "proto/envelope.h"
 #include "proto/frame.h"
-#include "proto/ids.h"
 #include "proto/ledger.h"
-#include "proto/limits.h"
 
 #include <stdio.h>
 #include <stdlib.h>

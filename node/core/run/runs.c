@@ -1,14 +1,10 @@
 #include "node/core/run/runs.h"
 
 #include "node/core/job/jobs.h"
-#include "node/core/ledger/known.h"
-#include "node/core/run/log.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "proto/definition.h"
-#include "proto/frame.h"
-#include "proto/ids.h"
 #include "proto/sorted.h"
 
 #include <stdio.h>

@@ -22,7 +22,6 @@
 #include "proto/frame.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
-#include "proto/limits.h"
 
 #include <stdio.h>
 #include <string.h>

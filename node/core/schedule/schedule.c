@@ -19,8 +19,6 @@
 #include "node/core/schedule/misfire.h"
 #include "node/core/schedule/recovery.h"
 #include "node/core/self/self.h"
-#include "proto/ids.h"
-#include "proto/limits.h"
 
 #include <stdio.h>
 

@@ -20,13 +20,11 @@
 struct answers;
 struct causes;
 struct fleet;
-struct hash;
 struct job;
 struct jobs;
 struct jobs_pending;
 struct jobs_slot;
 struct ledger;
-struct run_id;
 struct runs;
 struct self;
 

@@ -8,8 +8,6 @@
 #include "node/core/run/coalesce.h"
 #include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
-#include "proto/ids.h"
-#include "proto/limits.h"
 
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
                                       const struct known_key *key, uint32_t attempt)

@@ -11,7 +11,6 @@
 #include "node/core/schedule/misfire.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
-#include "proto/ids.h"
 
 bool schedule_is_possible(const struct schedule *schedule, const struct job *job)
 {

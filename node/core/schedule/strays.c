@@ -16,7 +16,6 @@
 #include "proto/sorted.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 void strays_deinit(struct strays *strays)
 {

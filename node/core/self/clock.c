@@ -1,9 +1,7 @@
 #include "node/core/self/clock.h"
 
-#include "node/core/effect.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "proto/bytes.h"
 #include "proto/limits.h"
 
 #include <stdlib.h>

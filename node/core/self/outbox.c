@@ -1,12 +1,5 @@
 #include "node/core/self/outbox.h"
 
-#include "node/core/effect.h"
-#include "proto/address.h"
-#include "proto/bytes.h"
-#include "proto/control.h"
-#include "proto/frame.h"
-#include "proto/limits.h"
-
 #include <stdlib.h>
 #include <string.h>
 

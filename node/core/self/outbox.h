@@ -9,9 +9,6 @@
 #include "proto/base.h"
 #include "proto/bytes.h"
 
-struct address;
-struct control_reply;
-struct frame;
 struct outbox_entry;
 
 struct outbox {

@@ -9,7 +9,6 @@
 #include "crdt/table_record.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "proto/bytes.h"
 #include "proto/frame.h"
 #include "proto/ids.h"
 

@@ -9,8 +9,6 @@
 #include "node/core/self/self.h"
 #include "node/core/transport/net.h"
 #include "node/core/transport/peers.h"
-#include "proto/bytes.h"
-#include "proto/datagram.h"
 
 // Nobody answers, and there is somebody who should, be it that only the records tell of it: who left or was
 // expelled need not.

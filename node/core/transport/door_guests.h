@@ -11,7 +11,6 @@
 struct directory_record;
 struct invite;
 struct net;
-struct public_key;
 
 struct door_guest { // admitted: waiting for the disk, then for its keys record
     uint64_t link;

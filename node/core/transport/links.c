@@ -10,7 +10,6 @@
 #include "node/core/self/self.h"
 #include "node/core/transport/door_guests.h"
 #include "node/core/transport/net.h"
-#include "proto/limits.h"
 
 #include <stdlib.h>
 #include <string.h>

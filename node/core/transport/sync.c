@@ -18,7 +18,6 @@
 #include "proto/sorted.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 // The two of members are questions: {mark u64}* of those that the asker need not be told of. The second one
 // is asked in return.
