@@ -90,7 +90,7 @@ static int judge_admission(const struct directory *directory, const struct autho
         return DIRECTORY_INVITE_UNKNOWN;
     if (!node_id_equal(&invite->body.invite.redeemer, &record->signer))
         return DIRECTORY_NOT_REDEEMER;
-    const struct directory_node *redeemer = tree_find(&directory->nodes, &record->signer);
+    const struct directory_node *redeemer = directory_find(directory, &record->signer);
     if (!redeemer)
         return DIRECTORY_NODE_UNKNOWN;
     if (redeemer->is_expelled && !directory_node_keeps(redeemer, &record->id))
@@ -109,7 +109,7 @@ static int judge_admission(const struct directory *directory, const struct autho
 
 static int judge_keys(const struct directory *directory, const struct directory_record *record)
 {
-    const struct directory_node *node = tree_find(&directory->nodes, &record->signer);
+    const struct directory_node *node = directory_find(directory, &record->signer);
     if (!node)
         return DIRECTORY_NODE_UNKNOWN;
     const struct directory_record *named = tree_find(&directory->records, &record->body.keys.admission);
@@ -254,7 +254,7 @@ static int signer_find(const struct directory *directory, const struct authority
         *ret_key = &operator_->key;
         return 0;
     }
-    const struct directory_node *node = tree_find(&directory->nodes, &envelope->signer);
+    const struct directory_node *node = directory_find(directory, &envelope->signer);
     if (!node)
         return DIRECTORY_NODE_UNKNOWN;
     *ret_key = &node->key;
@@ -280,7 +280,7 @@ static int verify(const struct directory *directory, const struct authority_log 
 
 static bool is_full(const struct directory *directory, const struct directory_record *record)
 {
-    bool is_new_node = record->kind != ENVELOPE_INVITE && !tree_find(&directory->nodes, &record->subject);
+    bool is_new_node = record->kind != ENVELOPE_INVITE && !directory_find(directory, &record->subject);
     return directory->records.count + directory->aside.count >= DIRECTORY_RECORD_COUNT_MAX ||
            (is_new_node && directory->nodes.count >= LIMIT_MEMBER_COUNT_MAX);
 }
