@@ -365,7 +365,7 @@ struct ledger_claim support_room_claim(struct support_room *room, struct job *jo
     claim.executor_generation = 1;
     claim.epoch.node = *executor;
     claim.at_ms = due_ms - SCHEDULE_AHEAD_MS;
-    known_claim(&job->known, &claim, executor);
+    known_claim(&job->known, &claim);
     return claim;
 }
 

@@ -87,7 +87,7 @@ static void claim(struct job *job, uint8_t cause, int64_t at_ms)
     const struct known_key key = cause_key(&room->causes, job, 0, &(struct hash){{cause}});
     struct ledger_claim made = schedule_claim_of(&room->schedule, job, &key, 1);
     made.at_ms = at_ms;
-    known_claim(&job->known, &made, &room->self.id);
+    known_claim(&job->known, &made);
 }
 
 static void what_was_claimed_is_known_by_its_cause_and_counted_for_an_hour(void **state)

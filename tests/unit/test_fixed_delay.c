@@ -64,7 +64,7 @@ static void nothing_is_due_before_the_last_retry_has_ended(void **state)
     not_due(job);
     claim.attempt = 2;
     claim.run.b[0] ^= 1;
-    known_claim(&job->known, &claim, &room->self.id);
+    known_claim(&job->known, &claim);
     support_room_end(room, job, &claim, LEDGER_FAILED);
     due_at(job, SUPPORT_WALL_MS + 3 * PERIOD_MS);
 }

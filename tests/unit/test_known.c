@@ -55,7 +55,7 @@ static void a_claim_covers_every_due_time_it_names(void **state)
     struct ledger_claim claim = claim_of(&anna, 10000, 1);
     claim.count = 5;
     claim.step_ms = 1000;
-    known_claim(&known, &claim, &anna);
+    known_claim(&known, &claim);
     assert_int_equal(known.count, 5);
     for (int64_t due_ms = 10000; due_ms < 15000; due_ms += 1000) {
         const struct known_due *due = due_at(&known, due_ms);
@@ -75,10 +75,10 @@ static void a_result_before_its_claim_gives_the_same(void **state)
     for (int order = 0; order < 2; order++) {
         struct known known = {0};
         if (order == 0)
-            known_claim(&known, &claim, &anna);
+            known_claim(&known, &claim);
         known_result(&known, &result, &anna);
         if (order == 1)
-            known_claim(&known, &claim, &anna);
+            known_claim(&known, &claim);
         const struct known_due *due = due_at(&known, 10000);
         assert_int_equal(due->attempt_count, 1);
         assert_int_equal(due->status, LEDGER_OK);
@@ -106,8 +106,8 @@ static void of_two_open_claims_the_higher_epoch_counts(void **state)
     (void)state;
     struct known known = {0};
     struct ledger_claim of_anna = claim_of(&anna, 10000, 7), of_bert = claim_of(&bert, 10000, 8);
-    known_claim(&known, &of_bert, &bert);
-    known_claim(&known, &of_anna, &anna);
+    known_claim(&known, &of_bert);
+    known_claim(&known, &of_anna);
     const struct known_attempt *open = known_open_attempt(due_at(&known, 10000));
     assert_true(node_id_equal(&open->executor, &bert));
     known_deinit(&known);
@@ -118,8 +118,8 @@ static void a_verdict_settles_what_was_claimed_in_its_stretch(void **state)
     (void)state;
     struct known known = {0};
     struct ledger_claim early = claim_of(&anna, 10000, 1), late = claim_of(&anna, 30000, 1);
-    known_claim(&known, &early, &anna);
-    known_claim(&known, &late, &anna);
+    known_claim(&known, &early);
+    known_claim(&known, &late);
     const struct ledger_verdict verdict = {.occurrence = occurrence_at(5000),
                                            .last_due_ms = 20000,
                                            .count = 16,
@@ -140,7 +140,7 @@ static void open_due_times_are_never_forgotten(void **state)
     for (int64_t due_ms = 0; due_ms < 200000; due_ms += 1000) {
         struct ledger_claim claim = claim_of(&anna, due_ms, 1);
         struct ledger_result result = result_of(&claim, LEDGER_OK);
-        known_claim(&known, &claim, &anna);
+        known_claim(&known, &claim);
         if (due_ms % 10000)
             known_result(&known, &result, &anna);
     }
@@ -159,7 +159,7 @@ static void what_ended_by_a_clock_of_long_ago_is_not_old(void **state)
     struct ledger_claim claim = claim_of(&anna, 1000000, 1);
     struct ledger_result result = result_of(&claim, LEDGER_OK);
     result.ended_ms = 33;
-    known_claim(&known, &claim, &anna);
+    known_claim(&known, &claim);
     known_result(&known, &result, &anna);
     known_forget(&known, 999000, 0);
     assert_non_null(due_at(&known, 1000000));
@@ -187,11 +187,11 @@ static void learn(struct known *known, int piece)
     range.late_ms = late_ms;
     range.took_ms = took_ms;
     if (piece == 0)
-        known_claim(known, &block, &anna);
+        known_claim(known, &block);
     else if (piece == 1)
         known_result(known, &range, &anna);
     else if (piece == 2)
-        known_claim(known, &again, &bert);
+        known_claim(known, &again);
     else if (piece == 3)
         known_result(known, &failed, &bert);
     else
@@ -234,7 +234,7 @@ static void what_a_clock_that_was_ahead_told_happened_by_now(void **state)
     struct ledger_claim claim = claim_of(&anna, 10000, 1);
     struct ledger_result result = result_of(&claim, LEDGER_FAILED);
     claim.at_ms = result.ended_ms = now_ms + 24 * 3600 * 1000;
-    known_claim(&known, &claim, &anna);
+    known_claim(&known, &claim);
     known_result(&known, &result, &anna);
     known_correct(&known, now_ms);
     const struct known_due *due = due_at(&known, 10000);

@@ -199,7 +199,7 @@ static void what_took_two_machines_down_is_left_alone(void **state)
     second.run.b[0] ^= 1;
     second.executor = third;
     second.epoch = (struct ledger_epoch){2, third};
-    known_claim(&scene.job->known, &second, &third);
+    known_claim(&scene.job->known, &second);
     scene.job->tenure.epoch.number = 3;
     scene.job->known.take++;
     support_room_lose(room, &scene.other);

@@ -32,7 +32,7 @@ static struct ledger_claim claim(struct known *known, uint32_t attempt, const st
         .epoch = {attempt, *node},
         .count = 1,
         .at_ms = DUE_MS + attempt * 100};
-    known_claim(known, &made, node);
+    known_claim(known, &made);
     return made;
 }
 

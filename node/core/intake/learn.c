@@ -228,7 +228,7 @@ static void claim(struct intake *intake, struct job *job, const struct event_row
                       (is_own || ledger_epoch_compare(&claim.epoch, &job->tenure.promised) == 0);
     takeover_heard(intake->takeovers, job, &claim.epoch);
     claim.count = claimed_count(intake, job, &claim, &row->signer);
-    known_claim(&job->known, &claim, &row->signer);
+    known_claim(&job->known, &claim);
     correct_times(intake, job, claim.at_ms);
     if (!intake->self->is_ready || ledger_epoch_compare(&claim.epoch, &job->tenure.promised) == 0)
         raise_cursor(intake, job, &claim.occurrence, row_last_due_ms(row), is_for_all);

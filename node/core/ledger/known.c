@@ -131,7 +131,7 @@ static void raise_status(struct known_due *due, enum ledger_status status, int64
     due->settled_ms = MAX_OF(due->settled_ms, MAX_OF(at_ms, due->key.due_ms));
 }
 
-void known_claim(struct known *known, const struct ledger_claim *claim, const struct node_id *signer)
+void known_claim(struct known *known, const struct ledger_claim *claim)
 {
     assert(claim->count <= 1 || claim->step_ms > 0); // or one due time would have many runs
     const struct event_row row = {.kind = EVENT_ROW_CLAIM, .is.claim = *claim};
@@ -144,7 +144,6 @@ void known_claim(struct known *known, const struct ledger_claim *claim, const st
         else if (ledger_epoch_compare(&claim->epoch, &attempt->epoch) <= 0)
             continue; // else it is claimed anew, or its result came first
         attempt->epoch = claim->epoch;
-        attempt->owner = *signer;
         attempt->claimed_ms = claim->at_ms;
     }
 }

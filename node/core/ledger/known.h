@@ -16,15 +16,14 @@
 #include "proto/ledger.h"
 
 struct known_attempt {
-    uint32_t number; // 1, 2, ...
+    uint32_t number;           // 1, 2, ...
+    enum ledger_status status; // open until a result is known
     struct run_id run;
     struct node_id executor;
     uint64_t generation; // of the executor
     struct ledger_epoch epoch;
-    struct node_id owner; // who claimed
     int64_t claimed_ms;
     int64_t ended_ms;            // wall time of its result; 0: none is known
-    enum ledger_status status;   // open until a result is known
     struct ledger_epoch running; // the take in whose answers its executor reported it running; zero: none
     uint32_t take;               // the last one of this node that began before this was known
     bool has_started;            // as its result says
@@ -71,8 +70,8 @@ void known_deinit(struct known *known);
 // NULL: nobody has claimed, ended or judged it, or it is forgotten. Valid until something is learnt.
 struct known_due *known_find(const struct known *known, const struct known_key *key);
 
-// A claim may cover several due times; all are noted. `signer` is the owner that claimed.
-void known_claim(struct known *known, const struct ledger_claim *claim, const struct node_id *signer);
+// A claim may cover several due times; all are noted.
+void known_claim(struct known *known, const struct ledger_claim *claim);
 // The same of a result; `signer` is the node that ran it.
 void known_result(struct known *known, const struct ledger_result *result, const struct node_id *signer);
 // Only due times that are here already, and what has a cause: a stretch that nobody claimed needs no memory.

@@ -41,7 +41,7 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
     assert(node_id_equal(&claim->epoch.node, &ledger->self->id)); // who claims does so under its own epoch
     assert(node_id_equal(&claim->executor, &ledger->self->id));   // and for itself
     *APPEND(ledger->writer.claims, ledger->writer.claim_count, ledger->writer.claim_capacity) = *claim;
-    known_claim(&job->known, claim, &ledger->self->id);
+    known_claim(&job->known, claim);
 }
 
 void ledger_writer_note_result(struct job *job, const struct ledger_result *result,

@@ -115,7 +115,7 @@ static void note_claim(const struct schedule *schedule, struct job *job, const s
                                        .definition = frame->start.definition,
                                        .count = 1,
                                        .at_ms = frame->started_ms};
-    known_claim(&job->known, &claim, &schedule->self->id);
+    known_claim(&job->known, &claim);
 }
 
 struct run *strays_adopt(struct schedule *schedule, const struct frame *frame)
