@@ -110,11 +110,13 @@ void client_send(struct client *client, const struct control_request *request)
     write_request(client);
 }
 
-static void end_here(struct client *client, const char *text)
+// Returns false, for whoever has no more to give then.
+static bool end_here(struct client *client, const char *text)
 {
     client->is_ended = true;
     client->end = (struct control_reply){
         .kind = CONTROL_REPLY_END, .last = true, .exit_status = COMMAND_FAILED, .text = text};
+    return false;
 }
 
 // Bytes have come: true. Otherwise the request has ended with a text.
@@ -128,10 +130,8 @@ static bool wait_for_bytes(struct client *client)
         int ready = poll(&poll_fd, 1, 500);
         if (ready > 0)
             return true;
-        if (ready < 0 && errno != EINTR) {
-            end_here(client, "waiting for the agent failed");
-            return false;
-        }
+        if (ready < 0 && errno != EINTR)
+            return end_here(client, "waiting for the agent failed");
         if (client->waits_for_ever)
             continue;
         if (waited_ms >= CLIENT_NOTICE_MS && !is_said && client->awaited)
@@ -139,33 +139,26 @@ static bool wait_for_bytes(struct client *client)
         else if (waited_ms >= CLIENT_NOTICE_MS && !is_said)
             print_notice("waiting for the agent at %s to answer ...", client->directory);
         is_said = is_said || waited_ms >= CLIENT_NOTICE_MS;
-        if (waited_ms >= CLIENT_ANSWER_MS) {
-            end_here(client, "the agent does not answer; is it stopped? its log says more");
-            return false;
-        }
+        if (waited_ms >= CLIENT_ANSWER_MS)
+            return end_here(client, "the agent does not answer; is it stopped? its log says more");
     }
 }
 
 // The agent went away. Before its first reply the request may be repeated: it changes nothing twice.
 static bool reconnect(struct client *client)
 {
-    if (client->reply_count) {
-        end_here(client, "the agent went away in the middle of its answer; try again");
-        return false;
-    }
-    if (client->reconnect_count++ >= RECONNECT_COUNT_MAX) {
-        end_here(
+    if (client->reply_count)
+        return end_here(client, "the agent went away in the middle of its answer; try again");
+    if (client->reconnect_count++ >= RECONNECT_COUNT_MAX)
+        return end_here(
             client,
             "the agent keeps closing the connection: perhaps too many commands talk to it; its log says why");
-        return false;
-    }
     poll(NULL, 0, 100);
     close(client->socket);
     client->socket = -1;
-    if (connect_control(client->directory, &client->socket)) {
-        end_here(client, "the agent stopped before it answered; start it again and repeat the command");
-        return false;
-    }
+    if (connect_control(client->directory, &client->socket))
+        return end_here(client,
+                        "the agent stopped before it answered; start it again and repeat the command");
     buffer_clear(&client->input);
     client->taken_size = 0;
     write_request(client);
@@ -180,10 +173,8 @@ static bool fill_message(struct client *client, struct bytes *ret_message)
         reader_init(&reader, buffer_view(&client->input));
         (void)reader_bytes(&reader, client->taken_size);
         uint32_t size = reader_u32(&reader);
-        if (!reader.failed && size > LIMIT_CONTROL_FRAME_SIZE_MAX) {
-            end_here(client, "what answers at the control socket is not an agent of this version");
-            return false;
-        }
+        if (!reader.failed && size > LIMIT_CONTROL_FRAME_SIZE_MAX)
+            return end_here(client, "what answers at the control socket is not an agent of this version");
         struct bytes message = reader_bytes(&reader, size);
         if (!reader.failed) {
             *ret_message = message;
@@ -213,8 +204,8 @@ static bool take_reply(struct client *client, struct control_reply *ret_reply)
     client->taken_size += 4 + message.size;
     client->reply_count++;
     if (outcome)
-        end_here(client, "the agent's answer makes no sense; are agent and command of one version?");
-    return outcome == 0;
+        return end_here(client, "the agent's answer makes no sense; are agent and command of one version?");
+    return true;
 }
 
 static bool next(struct client *client, struct control_reply *ret_reply)
@@ -286,21 +277,28 @@ int client_tell(struct client *client, const struct control_request *request)
     return (int)client->end.exit_status;
 }
 
-int client_ask(struct client *client, const struct control_request *request, enum control_reply_kind kind,
-               struct control_reply *ret_reply)
+bool client_find(struct client *client, const struct control_request *request, enum control_reply_kind kind,
+                 struct control_reply *ret_reply)
 {
     client_send(client, request);
     bool is_found = client_next(client, kind, ret_reply);
     if (is_found)
         client_keep(client);
     skip(client);
+    return is_found;
+}
+
+int client_ask(struct client *client, const struct control_request *request, enum control_reply_kind kind,
+               struct control_reply *ret_reply)
+{
+    bool is_found = client_find(client, request, kind, ret_reply);
     int status = client_end(client);
     if (is_found)
         return COMMAND_DONE;
-    return status
-               ? status
-               : print_failure("the agent does not tell what it was asked for; are agent and command of one "
-                               "version?");
+    if (status != COMMAND_DONE)
+        return status;
+    return print_failure(
+        "the agent does not tell what it was asked for; are agent and command of one version?");
 }
 
 int client_ask_self(struct client *client, struct control_reply *ret_reply)

@@ -46,8 +46,11 @@ int client_end(struct client *client);
 // Sends, and skips all that is answered. Returns the exit status the agent gave, of which nothing is said
 // yet.
 int client_tell(struct client *client, const struct control_request *request);
-// Sends, and gives the first reply of this kind, which lives until the next client_send. COMMAND_DONE where
-// there was one, whatever exit status the agent gave; all that is to be said is said on stderr.
+// The same, but for the first reply of this kind, which lives until the next client_send. False: none came.
+bool client_find(struct client *client, const struct control_request *request, enum control_reply_kind kind,
+                 struct control_reply *ret_reply);
+// As client_find. COMMAND_DONE where there was one, whatever exit status the agent gave; all that is to be
+// said is said on stderr.
 int client_ask(struct client *client, const struct control_request *request, enum control_reply_kind kind,
                struct control_reply *ret_reply);
 // The status of the agent alone, which asks no other node for it.

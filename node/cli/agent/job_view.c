@@ -18,11 +18,6 @@ int job_view_name(const char *typed, char ret_job[NAME_JOB_ROOM])
     return COMMAND_DONE;
 }
 
-const char *job_view_short(const char *job)
-{
-    return name_short_job(job);
-}
-
 // Verifies one row of a list. COMMAND_DONE or COMMAND_FAILED.
 static int take(const struct trust *trust, const struct control_reply *reply, struct job_view *ret_view)
 {
@@ -39,35 +34,18 @@ static int take(const struct trust *trust, const struct control_reply *reply, st
     return status;
 }
 
-static int ask(struct client *client, const char *job, struct control_reply *ret_reply, bool *ret_found)
-{
-    struct control_request request = {.kind = CONTROL_JOB, .job = job};
-    struct control_reply reply;
-    bool is_found = false;
-    client_send(client, &request);
-    while (client_next(client, CONTROL_REPLY_JOB, &reply)) {
-        if (is_found)
-            continue;
-        is_found = true;
-        client_keep(client);
-        *ret_reply = reply;
-    }
-    *ret_found = is_found;
-    return (int)client->end.exit_status;
-}
-
 int job_view_open_or_none(struct client *client, const struct trust *trust, const char *job,
                           struct job_view *ret_view)
 {
     struct control_reply reply;
-    bool is_found;
+    const struct control_request request = {.kind = CONTROL_JOB, .job = job};
     *ret_view = (struct job_view){0};
-    int status = ask(client, job, &reply, &is_found);
+    bool is_found = client_find(client, &request, CONTROL_REPLY_JOB, &reply);
     if (is_found && strcmp(reply.is.job.job, job) != 0)
         return print_failure("the agent shows %s for %s; do not trust it", reply.is.job.job, job);
     if (is_found)
         return take(trust, &reply, ret_view);
-    if (status == COMMAND_NOT_FOUND) {
+    if (client->end.exit_status == COMMAND_NOT_FOUND) {
         snprintf(ret_view->job, sizeof ret_view->job, "%s", job);
         return COMMAND_DONE;
     }
@@ -83,7 +61,7 @@ int job_view_open(struct client *client, const struct trust *trust, const char *
     if (client->end.text[0])
         return print_status(COMMAND_NOT_FOUND, "%s", client->end.text);
     return print_status(COMMAND_NOT_FOUND, "there is no job %s; `katydid jobs` lists them",
-                        job_view_short(job));
+                        name_short_job(job));
 }
 
 void job_view_base(const struct trust *trust, const struct job_view *view, struct job_change_base *ret)
@@ -201,31 +179,23 @@ void job_view_when(const struct definition *definition, const struct zone_file *
     }
     if (has_cron && strcmp(definition->zone, zone->name) != 0) {
         const char *slash = strrchr(definition->zone, '/');
-        buffer_add_text(out, " (");
-        buffer_add_text(out, slash ? slash + 1 : definition->zone);
-        buffer_add_text(out, ")");
+        print_append(out, " (%s)", slash ? slash + 1 : definition->zone);
     }
     buffer_add_u8(out, 0);
 }
 
 void job_view_where(const struct definition *definition, struct buffer *out)
 {
-    bool is_first = true;
-    if (definition->node[0]) {
-        buffer_add_text(out, "node ");
-        buffer_add_text(out, definition->node);
-        is_first = false;
-    }
-    for (size_t i = 0; i < definition->where.count; i++) {
-        buffer_add_text(out, is_first ? "" : ", ");
-        buffer_add_text(out, definition->where.items[i].key);
-        buffer_add_text(out, "=");
-        buffer_add_text(out, definition->where.items[i].value);
-        is_first = false;
-    }
-    if (is_first)
-        buffer_add_text(out, definition->spread == DEFINITION_SPREAD_ALL ? "all" : "any");
-    else if (definition->spread == DEFINITION_SPREAD_ALL)
+    size_t start = out->size;
+    bool is_all = definition->spread == DEFINITION_SPREAD_ALL;
+    if (definition->node[0])
+        print_append(out, "node %s", definition->node);
+    for (size_t i = 0; i < definition->where.count; i++)
+        print_append(out, "%s%s=%s", out->size > start ? ", " : "", definition->where.items[i].key,
+                     definition->where.items[i].value);
+    if (out->size == start)
+        buffer_add_text(out, is_all ? "all" : "any");
+    else if (is_all)
         buffer_add_text(out, ", all");
     buffer_add_u8(out, 0);
 }
@@ -251,7 +221,7 @@ json_t *job_view_document(const struct job_view *view)
     const struct control_job *row = view->row;
     const struct definition *definition = &view->signed_.definition;
     json_t *object = json_object();
-    json_object_set_new(object, "name", json_string(job_view_short(view->job)));
+    json_object_set_new(object, "name", json_string(name_short_job(view->job)));
     json_object_set_new(object, "namespace", json_string(definition->namespace_name));
     json_object_set_new(object, "life", document_number(definition->life));
     json_object_set_new(object, "version", document_number(definition->version));

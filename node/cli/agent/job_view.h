@@ -17,8 +17,6 @@ struct job_view {
 
 // "namespace/name" from what was typed; says what is wrong and returns COMMAND_USAGE.
 int job_view_name(const char *typed, char ret_job[NAME_JOB_ROOM]) WARN_UNUSED;
-// The name as people see it: without "main/".
-const char *job_view_short(const char *job);
 
 // Asks for one job and verifies it. COMMAND_NOT_FOUND (said on stderr) when there is none.
 int job_view_open(struct client *client, const struct trust *trust, const char *job,

@@ -24,9 +24,7 @@ static struct record_prefix prefix_of(const struct record_id *id)
 static struct record_prefix *slot_of(const struct proven *proven, const struct record_prefix *prefix)
 {
     static const struct record_prefix free_slot;
-    uint64_t at; // of a hash any part will do
-    memcpy(&at, prefix->b, sizeof at);
-    for (;; at++) {
+    for (uint64_t at = bytes_load(prefix->b, sizeof at);; at++) { // of a hash any part will do
         struct record_prefix *slot = &proven->slots[at & (proven->slot_count - 1)];
         if (memcmp(slot, prefix, sizeof *slot) == 0 || memcmp(slot, &free_slot, sizeof *slot) == 0)
             return slot;

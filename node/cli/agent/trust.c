@@ -13,7 +13,7 @@
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
 
-int trust_load_pin(const char *directory, struct pin *ret_pin)
+int trust_read_pin(const char *directory, struct pin *ret_pin)
 {
     char *path = keystore_path(directory, "runner");
     int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -21,6 +21,12 @@ int trust_load_pin(const char *directory, struct pin *ret_pin)
     if (folder >= 0)
         close(folder);
     free(path);
+    return error;
+}
+
+int trust_load_pin(const char *directory, struct pin *ret_pin)
+{
+    int error = trust_read_pin(directory, ret_pin);
     if (error)
         return print_failure("%s/runner/pin: %s; without it nothing the agent says can be checked", directory,
                              strerror(-error));
@@ -116,6 +122,7 @@ void trust_close(struct trust *trust)
 struct verified { // a record whose signature holds
     struct envelope envelope;
     struct record_id id;
+    const char *job; // that the agent shows it for
 };
 
 static int verify_once(const struct trust *trust, const struct envelope *envelope,
@@ -134,6 +141,7 @@ static int verify_once(const struct trust *trust, const struct envelope *envelop
 static int verify(const struct trust *trust, const char *job, struct bytes bytes, enum envelope_kind kind,
                   struct verified *ret)
 {
+    ret->job = job;
     int outcome = envelope_parse(bytes, &ret->envelope);
     if (!outcome && ret->envelope.kind != kind)
         return print_failure("the agent shows another kind of record for %s; do not trust it", job);
@@ -150,22 +158,18 @@ static int verify(const struct trust *trust, const char *job, struct bytes bytes
     return COMMAND_DONE;
 }
 
-static int judge(const struct trust *trust, const char *job, const struct envelope *envelope,
+// It is about the job that it was shown for, and was its signer's to sign.
+static int judge(const struct trust *trust, const struct verified *record, const char *name,
                  const struct permission_request *request, enum permission *ret_permission)
 {
-    *ret_permission = permission_judge_at(&trust->log, &envelope->signer, request, clock_wall_ms());
+    char signed_job[NAME_JOB_ROOM];
+    name_join_job(request->namespace_name, name, signed_job);
+    if (strcmp(record->job, signed_job) != 0)
+        return print_failure("the agent shows %s for %s; do not trust it", signed_job, record->job);
+    *ret_permission = permission_judge_at(&trust->log, &record->envelope.signer, request, clock_wall_ms());
     if (!permission_is_accepted(*ret_permission))
         return print_failure("what the agent shows for %s was not the signer's to sign (%s); do not trust it",
-                             job, permission_text(*ret_permission));
-    return COMMAND_DONE;
-}
-
-static int check_name(const char *job, const char *namespace_name, const char *name)
-{
-    char signed_job[NAME_JOB_ROOM];
-    name_join_job(namespace_name, name, signed_job);
-    if (strcmp(job, signed_job) != 0)
-        return print_failure("the agent shows %s for %s; do not trust it", signed_job, job);
+                             record->job, permission_text(*ret_permission));
     return COMMAND_DONE;
 }
 
@@ -198,9 +202,7 @@ int trust_open_definition(const struct trust *trust, const char *job, struct byt
         .stamp = definition->stamp,
         .authority_number = definition->authority_number,
     };
-    status = check_name(job, definition->namespace_name, definition->name);
-    if (status == COMMAND_DONE)
-        status = judge(trust, job, &record.envelope, &request, &ret->permission);
+    status = judge(trust, &record, definition->name, &request, &ret->permission);
     ret->signer = signer_name(trust, &record.envelope.signer);
     ret->signer_id = record.envelope.signer;
     if (status != COMMAND_DONE)
@@ -235,9 +237,7 @@ int trust_open_pause(const struct trust *trust, const char *job, struct bytes en
         .stamp = ret->pause.stamp,
         .authority_number = ret->pause.authority_number,
     };
-    status = check_name(job, ret->pause.namespace_name, ret->pause.name);
-    if (status == COMMAND_DONE)
-        status = judge(trust, job, &record.envelope, &request, &permission);
+    status = judge(trust, &record, ret->pause.name, &request, &permission);
     ret->signer = signer_name(trust, &record.envelope.signer);
     if (status != COMMAND_DONE)
         trust_close_pause(ret);

@@ -36,11 +36,19 @@ struct step { // one job and what is to be done to it
     struct buffer record;          // owned: the body, then its signed envelope; empty when unchanged
 };
 
+struct work { // of a job that is added
+    struct hash hash;
+    const char *job;
+};
+
 struct plan {
     struct job_set set;
-    struct step *steps; // owned
+    struct session session;
+    struct step *steps; // owned: one for each job of the set, in its order; then what is pruned
     size_t count, capacity;
     size_t totals[COUNT_OF(STEP_WORDS)];
+    struct work *works; // owned, by hash; NULL until the table shows a job that is not in the files
+    size_t work_count;
 };
 
 static void forget(struct plan *plan)
@@ -51,6 +59,8 @@ static void forget(struct plan *plan)
         buffer_deinit(&plan->steps[i].record);
     }
     free(plan->steps);
+    free(plan->works);
+    session_close(&plan->session);
     job_set_deinit(&plan->set);
 }
 
@@ -68,7 +78,7 @@ static struct step *add_step(struct plan *plan, enum step_kind kind, const char 
 static void draft_step(struct session *session, struct step *step, const struct job_view *view)
 {
     struct definition *definition = &step->wanted->definition;
-    const char *name = job_view_short(step->job);
+    const char *name = name_short_job(step->job);
     uint64_t stamp = sign_stamp(&session->signer);
     if (view->row) {
         job_yaml_print(&view->signed_.definition, name, &step->before);
@@ -83,17 +93,10 @@ static void draft_step(struct session *session, struct step *step, const struct 
     definition_encode(definition, &step->record);
 }
 
-struct planning {
-    struct plan *plan;
-    struct session *session;
-    size_t next; // of the files' jobs
-};
-
 static int plan_job(void *context, const struct job_view *view)
 {
-    struct planning *planning = context;
-    struct signer *signer = &planning->session->signer;
-    struct job_schema_job *job = &planning->plan->set.jobs[planning->next++];
+    struct plan *plan = context;
+    struct job_schema_job *job = &plan->set.jobs[plan->count];
     const struct definition *definition = &job->definition;
     const struct definition *base = view->row ? &view->signed_.definition : NULL;
     job_change_keep_anchors(job, base);
@@ -101,26 +104,26 @@ static int plan_job(void *context, const struct job_view *view)
     bool is_same = base && view->signed_.permission == PERMISSION_GRANTED &&
                    job_change_is_signed(definition, base, view->signed_.body);
     enum step_kind kind = is_same ? STEP_UNCHANGED : base ? STEP_CHANGED : STEP_ADDED;
-    struct step *step = add_step(planning->plan, kind, view->job);
+    struct step *step = add_step(plan, kind, view->job);
     step->wanted = job;
     if (is_same)
         return COMMAND_DONE;
-    int status = sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user);
+    int status =
+        sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user);
     if (status == COMMAND_DONE)
-        draft_step(planning->session, step, view);
+        draft_step(&plan->session, step, view);
     return status;
 }
 
-static int plan_jobs(struct plan *plan, struct session *session)
+static int plan_jobs(struct plan *plan)
 {
-    struct planning planning = {plan, session, 0};
     size_t count = plan->set.job_count;
     struct job_view_names names = {base_alloc(count, NAME_JOB_ROOM), count};
     for (size_t i = 0; i < count; i++) {
         const struct definition *definition = &plan->set.jobs[i].definition;
         name_join_job(definition->namespace_name, definition->name, names.list[i]);
     }
-    int status = job_view_each_of(&session->client, &session->trust, &names, plan_job, &planning);
+    int status = job_view_each_of(&plan->session.client, &plan->session.trust, &names, plan_job, plan);
     free(names.list);
     return status;
 }
@@ -138,14 +141,14 @@ static void draft_removal(struct session *session, struct step *step, const stru
 // A job of the files' namespaces that no file has.
 static int plan_removal(void *context, const struct job_view *view)
 {
-    const struct planning *planning = context;
+    struct plan *plan = context;
     const struct definition *definition = &view->signed_.definition;
-    if (!job_set_has_namespace(&planning->plan->set, definition->namespace_name) ||
-        job_set_has_job(&planning->plan->set, definition->namespace_name, definition->name))
+    if (!job_set_has_namespace(&plan->set, definition->namespace_name) ||
+        job_set_has_job(&plan->set, definition->namespace_name, definition->name))
         return COMMAND_DONE;
-    int status = sign_check(&planning->session->signer, SCOPE_DEFINE, definition->namespace_name, NULL);
+    int status = sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL);
     if (status == COMMAND_DONE)
-        draft_removal(planning->session, add_step(planning->plan, STEP_PRUNED, view->job), definition);
+        draft_removal(&plan->session, add_step(plan, STEP_PRUNED, view->job), definition);
     return status;
 }
 
@@ -168,62 +171,42 @@ static struct hash work_of(const struct definition *definition)
     return definition_content(&work);
 }
 
-struct work {
-    struct hash hash;
-    const char *job;
-};
-
-struct works {         // of the jobs that are added
-    struct work *list; // owned, by hash; NULL until the table shows a job that is not in the files
-    size_t count;
-    const struct plan *plan;
-};
-
 static int compare_work(const void *element, const void *hash)
 {
     return memcmp(&((const struct work *)element)->hash, hash, sizeof(struct hash));
 }
 
-static void list_works(struct works *works)
+static void list_works(struct plan *plan)
 {
-    const struct plan *plan = works->plan;
-    works->list = base_alloc(plan->count, sizeof *works->list);
+    plan->works = base_alloc(plan->count, sizeof *plan->works);
     for (size_t i = 0; i < plan->count; i++)
         if (plan->steps[i].kind == STEP_ADDED)
-            works->list[works->count++] =
+            plan->works[plan->work_count++] =
                 (struct work){work_of(&plan->steps[i].wanted->definition), plan->steps[i].job};
-    qsort(works->list, works->count, sizeof *works->list, compare_work); // the hash is first
+    qsort(plan->works, plan->work_count, sizeof *plan->works, compare_work); // the hash is first
 }
 
 // Whoever gives a job another name in its file has two jobs then.
 static int notice_renamed(void *context, const struct job_view *view)
 {
-    struct works *works = context;
+    struct plan *plan = context;
     const struct definition *old = &view->signed_.definition;
-    if (job_set_has_job(&works->plan->set, old->namespace_name, old->name))
+    if (job_set_has_job(&plan->set, old->namespace_name, old->name))
         return COMMAND_DONE;
-    if (!works->list)
-        list_works(works);
+    if (!plan->works)
+        list_works(plan);
     struct hash hash = work_of(old);
     size_t at;
-    (void)sorted_find(SORTED(works->list, works->count, compare_work), &hash, &at);
-    for (; at < works->count && hash_equal(&works->list[at].hash, &hash); at++)
+    (void)sorted_find(SORTED(plan->works, plan->work_count, compare_work), &hash, &at);
+    for (; at < plan->work_count && hash_equal(&plan->works[at].hash, &hash); at++)
         print_notice("%s does what %s does and is not in the files: both will run; `katydid rm %s` ends that",
-                     job_view_short(view->job), job_view_short(works->list[at].job),
-                     job_view_short(view->job));
+                     name_short_job(view->job), name_short_job(plan->works[at].job),
+                     name_short_job(view->job));
     return COMMAND_DONE;
 }
 
-static int look_for_renamed(const struct plan *plan, struct session *session)
-{
-    struct works works = {.plan = plan};
-    int status = job_view_each(&session->client, &session->trust, notice_renamed, &works);
-    free(works.list);
-    return status;
-}
-
 // No job of the files may come after itself, with the table as it will be.
-static int check_circles(const struct plan *plan, struct session *session)
+static int check_circles(struct plan *plan)
 {
     struct cycle cycle = {0};
     char circle[CYCLE_TEXT_ROOM];
@@ -232,7 +215,7 @@ static int check_circles(const struct plan *plan, struct session *session)
         has_upstream |= cycle_has_upstream(&plan->set.jobs[i].definition);
     if (!has_upstream)
         return COMMAND_DONE;
-    int status = cycle_add_table(&cycle, session);
+    int status = cycle_add_table(&cycle, &plan->session);
     for (size_t i = 0; i < plan->set.job_count; i++)
         cycle_add(&cycle, &plan->set.jobs[i].definition);
     for (size_t i = 0; i < plan->count; i++)
@@ -247,14 +230,14 @@ static int check_circles(const struct plan *plan, struct session *session)
     return status;
 }
 
-static int make_plan(const struct command_line *line, struct plan *plan, struct session *session)
+static int make_plan(const struct command_line *line, struct plan *plan)
 {
-    struct planning planning = {plan, session, 0};
-    int status = plan_jobs(plan, session);
+    struct session *session = &plan->session;
+    int status = plan_jobs(plan);
     if (status == COMMAND_DONE && command_line_has(line, "prune"))
-        status = job_view_each(&session->client, &session->trust, plan_removal, &planning);
+        status = job_view_each(&session->client, &session->trust, plan_removal, plan);
     else if (status == COMMAND_DONE && plan->totals[STEP_ADDED])
-        status = look_for_renamed(plan, session);
+        status = job_view_each(&session->client, &session->trust, notice_renamed, plan);
     return status;
 }
 
@@ -266,7 +249,7 @@ static void print_step(const struct step *step)
                                                    TERMINAL_RED};
     enum terminal_colour colour = terminal_has_colour(stdout) ? COLOURS[step->kind] : TERMINAL_PLAIN;
     printf("%s%-9s%s ", terminal_start(colour), STEP_WORDS[step->kind], terminal_reset(colour));
-    print_line("%s", job_view_short(step->job));
+    print_line("%s", name_short_job(step->job));
     if (step->kind == STEP_CHANGED)
         diff_print(buffer_view(&step->before), buffer_view(&step->after), stdout);
 }
@@ -282,7 +265,7 @@ static void print_plan(const struct command_line *line, const struct plan *plan,
     for (size_t i = 0; i < plan->count; i++) {
         if (is_json)
             json_array_append_new(lists[plan->steps[i].kind],
-                                  document_text(job_view_short(plan->steps[i].job)));
+                                  document_text(name_short_job(plan->steps[i].job)));
         else if (plan->steps[i].kind != STEP_UNCHANGED)
             print_step(&plan->steps[i]);
     }
@@ -309,12 +292,12 @@ static void notice_never(const struct plan *plan)
         char room[PREVIEW_WHY_ROOM];
         const char *why = preview_why_never(&preview, &step->wanted->definition, clock_wall_ms(), room);
         if (why)
-            print_notice("%s is never due any more: %s", job_view_short(step->job), why);
+            print_notice("%s is never due any more: %s", name_short_job(step->job), why);
         preview_close(&preview);
     }
 }
 
-static int put_plan(const struct plan *plan, struct session *session)
+static int put_plan(struct plan *plan)
 {
     struct envelope_draft *drafts = base_alloc(plan->count + 1, sizeof *drafts);
     struct bytes *records = base_alloc(plan->count + 1, sizeof *records);
@@ -325,16 +308,16 @@ static int put_plan(const struct plan *plan, struct session *session)
         if (step->record.size)
             drafts[count++] = (struct envelope_draft){.kind = kind, .record = &step->record};
     }
-    sign_all(&session->signer, drafts, count);
+    sign_all(&plan->session.signer, drafts, count);
     for (size_t i = 0; i < count; i++)
         records[i] = buffer_view(drafts[i].record);
-    int status = sign_put(&session->client, records, count);
+    int status = sign_put(&plan->session.client, records, count);
     free(drafts);
     free(records);
     return status;
 }
 
-static int carry_out(const struct command_line *line, struct plan *plan, struct session *session)
+static int carry_out(const struct command_line *line, struct plan *plan)
 {
     bool is_dry = command_line_has(line, "dry-run");
     if (plan->totals[STEP_PRUNED] && !is_dry && !command_line_has(line, "yes")) {
@@ -342,12 +325,12 @@ static int carry_out(const struct command_line *line, struct plan *plan, struct 
         return print_failure("%zu job%s would be deleted; say --yes to do it, or --dry-run to look only",
                              plan->totals[STEP_PRUNED], plan->totals[STEP_PRUNED] == 1 ? "" : "s");
     }
-    int status = is_dry ? COMMAND_DONE : put_plan(plan, session);
-    if (status == COMMAND_DONE)
-        print_plan(line, plan, is_dry ? "--dry-run" : "");
-    if (status == COMMAND_DONE)
-        notice_never(plan);
-    return status;
+    int status = is_dry ? COMMAND_DONE : put_plan(plan);
+    if (status != COMMAND_DONE)
+        return status;
+    print_plan(line, plan, is_dry ? "--dry-run" : "");
+    notice_never(plan);
+    return COMMAND_DONE;
 }
 
 static int read_files(const struct command_line *line, struct job_set *set)
@@ -369,19 +352,17 @@ static int read_files(const struct command_line *line, struct job_set *set)
 int commands_apply(const struct command_line *line)
 {
     struct plan plan = {0};
-    struct session session = {0};
     if (command_line_has(line, "yes") && !command_line_has(line, "prune"))
         return print_usage("--yes goes with --prune");
     int status = read_files(line, &plan.set);
     if (status == COMMAND_DONE)
-        status = session_open_signing(line, &session);
+        status = session_open_signing(line, &plan.session);
     if (status == COMMAND_DONE)
-        status = make_plan(line, &plan, &session);
+        status = make_plan(line, &plan);
     if (status == COMMAND_DONE)
-        status = check_circles(&plan, &session);
+        status = check_circles(&plan);
     if (status == COMMAND_DONE)
-        status = carry_out(line, &plan, &session);
-    session_close(&session);
+        status = carry_out(line, &plan);
     forget(&plan);
     return status;
 }

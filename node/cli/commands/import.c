@@ -11,6 +11,7 @@
 #include "node/cli/agent/keystore.h"
 #include "node/cli/agent/option.h"
 #include "node/cli/agent/place.h"
+#include "node/cli/agent/trust.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/crontab_import.h"
 #include "node/cli/job/job_set.h"
@@ -18,7 +19,6 @@
 #include "node/cli/job/run_parts.h"
 #include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
-#include "node/io/runner/trust/pin.h"
 #include "proto/name.h"
 
 #define SPOOL  "/var/spool/cron/crontabs"
@@ -193,14 +193,10 @@ static void print_result(const struct command_line *line, const struct crontab_i
 static void find_own_name(const struct command_line *line, char ret_name[NAME_ROOM])
 {
     struct pin pin;
-    char *directory = place_dir(line), *path = keystore_path(directory, "runner");
-    int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    char *directory = place_dir(line);
     option_host_name(ret_name);
-    if (folder >= 0 && pin_load(folder, &pin) == 0)
+    if (trust_read_pin(directory, &pin) == 0)
         memcpy(ret_name, pin.node_name, NAME_ROOM);
-    if (folder >= 0)
-        close(folder);
-    free(path);
     free(directory);
 }
 

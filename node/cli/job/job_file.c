@@ -10,7 +10,6 @@ struct level {
     struct job_file_node *node;
     const char *key; // of a map, when its value comes next
     struct job_file_place key_place;
-    size_t capacity;
 };
 
 struct parse {
@@ -172,7 +171,6 @@ static bool add_scalar(struct parse *parse, const yaml_event_t *event)
     char *text = take(parse->arena, size + 1, 1);
     memcpy(text, event->data.scalar.value, size);
     struct job_file_node *node = job_file_scalar(parse->arena, text);
-    node->is_quoted = event->data.scalar.style != YAML_PLAIN_SCALAR_STYLE;
     node->place = place;
     node->place.column += event->data.scalar.style == YAML_SINGLE_QUOTED_SCALAR_STYLE ||
                           event->data.scalar.style == YAML_DOUBLE_QUOTED_SCALAR_STYLE;

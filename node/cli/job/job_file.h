@@ -35,10 +35,11 @@ struct job_file_node {
     enum job_file_kind kind;
     struct job_file_place place; // of the text itself, behind an opening quote
     const char *text;            // scalar
-    bool is_quoted;
-    struct job_file_node **items;   // list
-    struct job_file_entry *entries; // map, in the order of the file
-    size_t count;                   // of items or entries
+    union {
+        struct job_file_node **items;   // list
+        struct job_file_entry *entries; // map, in the order of the file
+    };
+    size_t count; // of items or entries
 };
 
 struct job_file_error {

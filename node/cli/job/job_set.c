@@ -14,44 +14,35 @@ void job_set_deinit(struct job_set *set)
 {
     arena_deinit(&set->arena);
     free(set->jobs);
-    free(set->namespaces);
     *set = (struct job_set){0};
-}
-
-bool job_set_has_namespace(const struct job_set *set, const char *namespace_name)
-{
-    for (size_t i = 0; i < set->namespace_count; i++) {
-        if (strcmp(set->namespaces[i], namespace_name) == 0)
-            return true;
-    }
-    return false;
-}
-
-static void add_namespace(struct job_set *set, const char *namespace_name)
-{
-    if (job_set_has_namespace(set, namespace_name))
-        return;
-    GROW(set->namespaces, set->namespace_count + 1, set->namespace_capacity);
-    snprintf(set->namespaces[set->namespace_count++], NAME_ROOM, "%s", namespace_name);
 }
 
 struct named {
     struct tree_node by_name; // first, so that the node is the name
-    char job[NAME_JOB_ROOM];
+    char name[];
 };
 
-static int compare_named(const struct tree_node *node, const void *job)
+static int compare_named(const struct tree_node *node, const void *name)
 {
-    return strcmp(((const struct named *)(const void *)node)->job, job);
+    return strcmp(((const struct named *)(const void *)node)->name, name);
 }
 
-static void add_name(struct job_set *set, const struct definition *definition)
+static void add_name(struct job_set *set, const char *name)
 {
-    struct named *named = arena_take(&set->arena, 1, sizeof *named); // whose ceiling the file has lifted
+    if (tree_find(&set->names, name))
+        return;
+    size_t size = strlen(name) + 1;
+    struct named *named =
+        arena_take(&set->arena, 1, sizeof *named + size); // whose ceiling the file has lifted
     assert(named);
-    name_join_job(definition->namespace_name, definition->name, named->job);
+    memcpy(named->name, name, size);
     set->names.compare = compare_named;
-    tree_add(&set->names, &named->by_name, named->job);
+    tree_add(&set->names, &named->by_name, named->name);
+}
+
+bool job_set_has_namespace(const struct job_set *set, const char *namespace_name)
+{
+    return tree_find(&set->names, namespace_name) != NULL;
 }
 
 bool job_set_has_job(const struct job_set *set, const char *namespace_name, const char *name)
@@ -79,16 +70,17 @@ static bool add_job(struct job_set *set, const struct job_file_entry *entry, con
                     const struct job_schema_context *context, struct job_file_error *error)
 {
     struct job_schema_job job = {.place = entry->place};
+    char name[NAME_JOB_ROOM];
     if (!read_name(entry, namespace_name, &job.definition, error))
         return false;
-    if (job_set_has_job(set, job.definition.namespace_name, job.definition.name))
-        return job_file_refuse(error, entry->place, "job %s/%s is defined twice",
-                               job.definition.namespace_name, job.definition.name);
+    name_join_job(job.definition.namespace_name, job.definition.name, name);
+    if (tree_find(&set->names, name))
+        return job_file_refuse(error, entry->place, "job %s is defined twice", name);
     if (!job_schema_read(entry->value, context, &set->arena, &job, error))
         return false;
     *APPEND(set->jobs, set->job_count, set->job_capacity) = job;
-    add_name(set, &job.definition);
-    add_namespace(set, job.definition.namespace_name);
+    add_name(set, name);
+    add_name(set, job.definition.namespace_name);
     return true;
 }
 
@@ -124,7 +116,7 @@ bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema
     const struct job_file_node *jobs = job_file_find(root, "jobs");
     struct job_schema_context with_defaults = *context;
     with_defaults.defaults = job_file_find(root, "defaults");
-    add_namespace(set, namespace_name);
+    add_name(set, namespace_name);
     if (!jobs)
         return job_file_refuse(ret_error, root->place, "`jobs` is missing");
     if (jobs->kind == JOB_FILE_SCALAR && !jobs->text[0]) // `jobs:` and nothing below: none
@@ -198,10 +190,10 @@ int job_set_add_file(struct job_set *set, const char *path, const struct job_sch
     int status = job_set_read_text(path, &text);
     if (status == COMMAND_DONE && !job_set_add(set, buffer_view(&text), context, &error))
         status = print_error(name, &error);
-    if (status == COMMAND_DONE)
+    if (status == COMMAND_DONE) {
         notice_zones(set, first, name);
-    if (status == COMMAND_DONE)
         notice_jumps(set, first, name);
+    }
     buffer_deinit(&text);
     return status;
 }

@@ -9,9 +9,7 @@ struct job_set {
     struct arena arena;          // owns what the jobs point into
     struct job_schema_job *jobs; // owned, in the order of the files
     size_t job_count, job_capacity;
-    struct tree names;             // of the jobs; in the arena
-    char (*namespaces)[NAME_ROOM]; // owned: those the files name, for --prune
-    size_t namespace_count, namespace_capacity;
+    struct tree names; // in the arena: "namespace/name" of each job, and each namespace that a file names
 };
 
 void job_set_deinit(struct job_set *set); // safe on a zeroed one
