@@ -20,13 +20,14 @@
 #include "node/io/memory.h"
 #include "node/io/notice.h"
 #include "node/io/output.h"
-#include "node/io/perform.h"
 #include "node/io/runner/disk/agent_keys.h"
 #include "node/io/runner/sandbox/child.h"
 #include "node/io/runner/sandbox/confine.h"
 #include "node/io/runner_peer.h"
 #include "node/io/store/store.h"
+#include "node/io/tcp.h"
 #include "node/io/timer.h"
+#include "node/io/udp.h"
 
 enum {
     STORE_TURN_COUNT = 64,                 // answers of the store taken in one turn of the loop
@@ -42,11 +43,12 @@ enum {
 static const char store_name[] = STORE_FILE; // we start in DIR/net
 
 struct daemon {
+    struct daemon_options options;
+    struct agent_keys keys;
     uv_loop_t loop;
     struct feed feed;
     struct core *core;   // owned
     struct store *store; // owned
-    struct perform_rooms rooms;
     struct runner_peer runner;
     struct output output;
     struct control_server control;
@@ -62,7 +64,6 @@ struct daemon {
     struct gap gap;
     uint64_t computed_ns, computed_at_ms; // by this thread, and when it was last asked
     struct interfaces interfaces;
-    struct listen_wish wish;
     struct listen_result listen;
     struct confine_report confined;
     uint64_t dropped; // history given up, as last said
@@ -95,6 +96,62 @@ static void note_work(struct daemon *daemon)
     daemon->computed_at_ms = now_ms;
 }
 
+// A run whose end is acknowledged is over: whoever inherited its pipes is heard no more.
+static void send_frame(struct daemon *daemon, const struct frame *frame)
+{
+    runner_peer_send(&daemon->runner, frame);
+    if (frame->kind == FRAME_KEPT)
+        output_hold(&daemon->output, &frame->run);
+    size_t count = 0;
+    const struct run_id *ended = frame->kind == FRAME_ENDED_ACK ? frame_acknowledged(frame, &count) : NULL;
+    for (size_t i = 0; i < count; i++)
+        output_remove(&daemon->output, &ended[i]);
+}
+
+// Does to the world what the core asked for. Never tells the core anything before it returns.
+static void perform(struct daemon *daemon, const struct effect *effect)
+{
+    switch (effect->kind) {
+    case EFFECT_STORE:
+        store_write(daemon->store, &effect->is.write);
+        return;
+    case EFFECT_QUERY:
+        store_query(daemon->store, &effect->is.query);
+        return;
+    case EFFECT_FRAME:
+        send_frame(daemon, &effect->is.frame);
+        return;
+    case EFFECT_REPLY:
+        control_server_reply(&daemon->control, effect->is.reply.client, effect->is.reply.message,
+                             effect->is.reply.last);
+        return;
+    case EFFECT_DATAGRAM:
+        if (effect->is.datagram.to.ip_size)
+            udp_send(&daemon->udp, &effect->is.datagram.to, effect->is.datagram.data);
+        else if (!daemon->options.has_no_beacon)
+            udp_multicast(&daemon->udp, effect->is.datagram.to.port, effect->is.datagram.data);
+        return;
+    case EFFECT_STREAM_OPEN:
+        tcp_connect(&daemon->tcp, effect->is.stream.stream, &effect->is.stream.to);
+        return;
+    case EFFECT_STREAM_SEND:
+        tcp_send(&daemon->tcp, effect->is.stream.stream, effect->is.stream.data);
+        return;
+    case EFFECT_STREAM_CLOSE:
+        tcp_finish(&daemon->tcp, effect->is.stream.stream);
+        return;
+    case EFFECT_NOTICE:
+        notice_say(effect->is.notice.level, "%s", effect->is.notice.text);
+        return;
+    case EFFECT_EXIT:
+        stop(daemon, DAEMON_LEFT);
+        return;
+    case EFFECT_AGAIN:
+        stop(daemon, DAEMON_AGAIN);
+        return;
+    }
+}
+
 static void take(struct feed *feed, struct event *event)
 {
     struct daemon *daemon = CONTAINER_OF(feed, struct daemon, feed);
@@ -107,18 +164,8 @@ static void take(struct feed *feed, struct event *event)
     event->gap_ms += gap_wake(&daemon->gap, event->boottime_ns);
     core_step(daemon->core, event);
     while (core_next_effect(daemon->core, &effect))
-        perform(&daemon->rooms, &effect);
+        perform(daemon, &effect);
     note_work(daemon);
-}
-
-static void left(struct perform_rooms *rooms)
-{
-    stop(CONTAINER_OF(rooms, struct daemon, rooms), DAEMON_LEFT);
-}
-
-static void again(struct perform_rooms *rooms)
-{
-    stop(CONTAINER_OF(rooms, struct daemon, rooms), DAEMON_AGAIN);
 }
 
 static void runner_lost(struct runner_peer *runner, const char *why)
@@ -216,7 +263,7 @@ static void readdressed(struct interfaces *interfaces)
 {
     struct daemon *daemon = CONTAINER_OF(interfaces, struct daemon, interfaces);
     struct event event = {.kind = EVENT_ADDRESSES};
-    if (!listen_follow(&daemon->wish, &daemon->listen))
+    if (!listen_follow(&daemon->options.wish, &daemon->listen))
         return;
     event.is.addresses.items = daemon->listen.reached;
     event.is.addresses.count = daemon->listen.reached_count;
@@ -287,16 +334,6 @@ static void open_loop(struct daemon *daemon)
     daemon->terminate.data = daemon->store_poll.data = daemon;
     daemon->feed.take = take;
     daemon->runner.lost = runner_lost;
-    daemon->rooms = (struct perform_rooms){
-        .store = daemon->store,
-        .runner = &daemon->runner,
-        .output = &daemon->output,
-        .control = &daemon->control,
-        .udp = &daemon->udp,
-        .tcp = &daemon->tcp,
-        .left = left,
-        .again = again,
-    };
     daemon->interfaces.changed = readdressed;
     interfaces_open(&daemon->interfaces, &daemon->loop);
     output_open(&daemon->output, &daemon->loop, &daemon->feed);
@@ -337,9 +374,10 @@ static void say_listening(const struct listen_result *listen)
     notice_say(EFFECT_INFO, "listening on %s", text);
 }
 
-static void boot(struct daemon *daemon, const struct agent_keys *keys, uint64_t generation,
-                 const struct daemon_options *options)
+static void boot(struct daemon *daemon, uint64_t generation)
 {
+    const struct daemon_options *options = &daemon->options;
+    const struct agent_keys *keys = &daemon->keys;
     struct event event = {.kind = EVENT_BOOT};
     struct event_boot *boot = &event.is.boot;
     struct envelope_signer signer = agent_keys_signer(keys);
@@ -407,21 +445,19 @@ static void confine(struct confine_report *report)
                             : "");
 }
 
-static void run(struct daemon *daemon, const struct agent_keys *keys, uint64_t generation,
-                const struct daemon_options *options)
+static void run(struct daemon *daemon, uint64_t generation)
 {
     say_listening(&daemon->listen);
-    listen_save_ports(CHILD_NET_FD, &options->wish, &daemon->listen);
+    listen_save_ports(CHILD_NET_FD, &daemon->options.wish, &daemon->listen);
     uv_signal_start(&daemon->terminate, terminated, SIGTERM);
     uv_prepare_start(&daemon->before_sleep, before_sleep);
     uv_timer_start(&daemon->beat, beat, 0, RUNNER_PEER_BEAT_MS);
-    boot(daemon, keys, generation, options);
+    boot(daemon, generation);
     store_start(daemon->store);
     uv_poll_start(&daemon->store_poll, UV_READABLE, store_answered);
 }
 
-static int start_and_run(struct daemon *daemon, const struct agent_keys *keys,
-                         const struct daemon_options *options)
+static int start_and_run(struct daemon *daemon)
 {
     uint64_t generation;
     int status = open_store(daemon, &generation);
@@ -429,19 +465,17 @@ static int start_and_run(struct daemon *daemon, const struct agent_keys *keys,
         store_close(daemon->store);
         return status;
     }
-    daemon->wish = options->wish;
     open_loop(daemon);
-    daemon->rooms.has_no_beacon = options->has_no_beacon;
     daemon->core = core_new();
     if (!open_rooms(daemon)) {
         daemon->exit_status = DAEMON_FAILED;
         close_all(daemon);
-    } else if (!listen_bind(&options->wish, &daemon->tcp, &daemon->udp, &daemon->listen)) {
+    } else if (!listen_bind(&daemon->options.wish, &daemon->tcp, &daemon->udp, &daemon->listen)) {
         notice_say(EFFECT_ERROR, "%s", daemon->listen.why);
         daemon->exit_status = DAEMON_REFUSED;
         close_all(daemon);
     } else {
-        run(daemon, keys, generation, options);
+        run(daemon, generation);
     }
     uv_run(&daemon->loop, UV_RUN_DEFAULT);
     int result = uv_loop_close(&daemon->loop);
@@ -455,8 +489,6 @@ static int start_and_run(struct daemon *daemon, const struct agent_keys *keys,
 int daemon_main(int argc, char **argv)
 {
     static struct daemon daemon;
-    static struct agent_keys keys;
-    struct daemon_options options;
     memory_prepare();
     umask(0077);
     signal(SIGPIPE, SIG_IGN);
@@ -465,17 +497,17 @@ int daemon_main(int argc, char **argv)
     if (sodium_init() < 0)
         return DAEMON_FAILED;
     assert(argc >= 2);
-    if (!daemon_options_parse((const char *const *)argv + 2, (size_t)argc - 2, &options)) {
-        notice_say(EFFECT_ERROR, "%s", options.why);
+    if (!daemon_options_parse((const char *const *)argv + 2, (size_t)argc - 2, &daemon.options)) {
+        notice_say(EFFECT_ERROR, "%s", daemon.options.why);
         return DAEMON_REFUSED;
     }
     confine(&daemon.confined);
     if (daemon.confined.confined != MEMBER_CONFINED_FULL)
         notice_say(EFFECT_WARNING, "the network process is not fully confined: %s", daemon.confined.lacks);
-    if (!load_keys(&keys))
+    if (!load_keys(&daemon.keys))
         return DAEMON_REFUSED;
-    listen_load_ports(CHILD_NET_FD, &options.wish);
-    int exit_status = start_and_run(&daemon, &keys, &options);
-    agent_keys_wipe(&keys);
+    listen_load_ports(CHILD_NET_FD, &daemon.options.wish);
+    int exit_status = start_and_run(&daemon);
+    agent_keys_wipe(&daemon.keys);
     return exit_status;
 }

@@ -26,9 +26,8 @@ static bool add(const struct list *list, const char *text, struct daemon_options
     return true;
 }
 
-bool daemon_options_parse(const char *const *words, size_t count, struct daemon_options *ret_options)
+bool daemon_options_parse(const char *const *words, size_t count, struct daemon_options *options)
 {
-    struct daemon_options *options = ret_options;
     *options = (struct daemon_options){0};
     const struct list lists[] = {
         {"--listen", options->wish.listen, &options->wish.listen_count, LISTEN_PORT_DEFAULT},

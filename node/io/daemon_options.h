@@ -13,7 +13,6 @@ struct daemon_options {
 };
 
 // `words` begin with the first option.
-bool daemon_options_parse(const char *const *words, size_t count,
-                          struct daemon_options *ret_options) WARN_UNUSED;
+bool daemon_options_parse(const char *const *words, size_t count, struct daemon_options *options) WARN_UNUSED;
 
 #endif
