@@ -12,7 +12,7 @@
 #include "node/core/cause/upstream.h"
 #include "node/core/ledger/occurrence.h"
 #include "node/io/clock.h"
-#include "node/io/runner/authorize/rate.h"
+#include "node/io/runner/authorize/pace.h"
 #include "tests/unit/support_attack.h"
 
 #define BIT(kind) (1u << (kind))
@@ -179,11 +179,11 @@ static void more_ends_than_a_job_may_come_after_in_an_hour(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define(runner, UP, 1);
-    for (int i = 0; i <= RATE_PER_HOUR; i++) {
+    for (int i = 0; i <= PACE_AFTER_PER_HOUR; i++) {
         const struct ledger_result result = end_of("main/up", support_runner_due() - i, LEDGER_OK);
         start.cause_record = occurrence_of(&result);
         assert_true(show(runner, &runner->node, &result, &start.cause_record, 0));
-        if (i == RATE_PER_HOUR) {
+        if (i == PACE_AFTER_PER_HOUR) {
             support_attack_denied(runner, &start, 4, "within an hour");
             break;
         }

@@ -149,9 +149,8 @@ static void close_all(struct runner *runner)
     processes_deinit(&runner->processes);
     watches_deinit(&runner->watches);
     journal_close(&runner->journal);
-    intervals_deinit(&runner->intervals);
+    pace_deinit(&runner->pace);
     evidence_close(&runner->evidence);
-    rate_deinit(&runner->rate);
     zone_files_deinit(&runner->zones);
     account_cache_deinit(&runner->accounts);
     policy_deinit(&runner->policies[0]);

@@ -38,7 +38,7 @@ struct runner {
     struct evidence evidence;
     struct zone_files zones;
     struct journal journal;
-    struct intervals intervals;
+    struct pace pace;
     struct processes processes;
     struct starters *starters; // owned
     struct watches watches;
@@ -51,8 +51,7 @@ struct runner {
     struct gap gap;
     char refuses[FRAME_REASON_ROOM]; // "": starts are accepted
     uint64_t resume_after_ns;        // a RESUME sent before this says nothing
-    struct rate rate;
-    uint64_t tokens, tokens_at_ms; // check.h
+    uint64_t tokens, tokens_at_ms;   // check.h
 
     struct evidence_answer *answers; // owned; told once what they say is on the disk
     size_t answer_count, answer_capacity;

@@ -142,15 +142,15 @@ static void note_interval(struct runner *runner, const struct check *check)
     if (check_is_order(check))
         return;
     const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];
-    struct intervals_item started = {.job = check->job_hash,
-                                     .trigger = start->trigger,
-                                     .last = check->key,
-                                     .started_ns = check->world->boottime_ns};
+    struct pace_interval started = {.job = check->job_hash,
+                                    .trigger = start->trigger,
+                                    .last = check->key,
+                                    .started_ns = check->world->boottime_ns};
     if (trigger->kind != DEFINITION_EVERY || (!trigger->from_end && !start->clock_offset_ms))
         return;
     if (!trigger->from_end)
         started.paid_ns = check_period_ns(trigger) + check_paid_ns(check, trigger);
-    intervals_note(&runner->intervals, &started);
+    pace_note_interval(&runner->pace, &started);
 }
 
 void start_run(struct runner *runner, const struct check *check)
@@ -161,7 +161,7 @@ void start_run(struct runner *runner, const struct check *check)
     struct journal_leftover mark = {.frame = run.frame};
     memcpy(mark.boot, runner->boot, sizeof mark.boot);
     if (check->shown)
-        rate_add(&runner->rate, &check->after);
+        pace_add_after(&runner->pace, &check->after);
     int r = journal_start(&runner->journal, &mark, &check->key);
     runner_sync_soon(runner);
     if (r == 0)

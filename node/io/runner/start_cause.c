@@ -93,7 +93,7 @@ static void add_word(char *text, size_t room, const char *word)
     snprintf(text + used, room - used, "%s%s", used ? " " : "", word);
 }
 
-static void add_upstream(struct start_cause *cause, const struct shown_item *shown)
+static void add_upstream(struct start_cause *cause, const struct shown_cause *shown)
 {
     for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX && shown->ends[i]; i++) {
         const struct shown_end *end = shown->ends[i];

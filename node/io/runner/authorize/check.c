@@ -66,7 +66,7 @@ static void look_up(struct check *check, const struct check_world *world, const 
     check->entry = definition_cache_decode(&world->evidence->definitions, &start->definition, &check->arena,
                                            &check->definition);
     if (check_is_order(check) || check_is_backfill(check))
-        check->order = orders_find(&world->evidence->orders, &start->cause_record);
+        check->order = shown_find_order(&world->evidence->shown, &start->cause_record);
     if (check->entry)
         name_occurrence(check);
 }

@@ -16,9 +16,8 @@
 #define NODE_IO_RUNNER_AUTHORIZE_CHECK_H
 
 #include "node/core/ledger/occurrence.h"
-#include "node/io/runner/authorize/intervals.h"
+#include "node/io/runner/authorize/pace.h"
 #include "node/io/runner/authorize/policy.h"
-#include "node/io/runner/authorize/rate.h"
 #include "node/io/runner/exec/account.h"
 #include "node/io/runner/exec/processes.h"
 #include "node/io/runner/exec/seen.h"
@@ -46,12 +45,11 @@ struct check_world {
     struct evidence *evidence;
     struct zone_files *zones;
     const struct seen *seen;
-    const struct intervals *intervals;
+    const struct pace *pace;
     const struct processes *processes;
     const struct watches *watches;
     struct policy *policies[2];
     struct account_cache *accounts;
-    const struct rate *rate;
     const uint8_t *boot; // boot id of this machine, 16 bytes
     const char *refuses; // NULL: starts are accepted; else why not (rule 0)
     int64_t wall_ms;
@@ -68,16 +66,16 @@ struct check {
     const struct frame_start *start;
     const struct definition_cache_entry *entry; // NULL: no such definition here
     const struct directory_node *self;
-    const struct orders_item *order; // NULL: not an order
+    const struct shown_order *order; // NULL: not an order
     struct arena arena;
     struct definition definition;
     struct hash job_hash; // of the name and life: by which live runs are counted
     struct ledger_occurrence occurrence;
     struct run_id run; // zero when there is no definition to compute it from
     struct seen_key key;
-    const struct shown_item *shown;      // the ends it comes after; NULL: it comes after none
-    struct rate_start after;             // then: how it counts for rate.h
-    const struct events_item *event;     // that it starts for; NULL: none
+    const struct shown_cause *shown;     // the ends it comes after; NULL: it comes after none
+    struct pace_after after;             // then: how it counts for pace.h
+    const struct shown_event *event;     // that it starts for; NULL: none
     const struct directory_node *member; // whose coming or going it starts for; NULL: none
     size_t starts_per_hour;              // of this trigger; 0: no bound
     int64_t happened_ms;                 // when what it is for happened; 0: it has a due time, or is an order
@@ -115,7 +113,7 @@ void check_part_series(struct check *check);
 const struct zone *check_zone(struct check *check);
 // How long waiting in a queue, and the attempts before this one, may have taken.
 int64_t check_waiting_ms(const struct check *check);
-// What starts of an interval by a corrected clock cost, and up to where they are paid for (intervals.h).
+// What starts of an interval by a corrected clock cost, and up to where they are paid for (pace.h).
 uint64_t check_period_ns(const struct definition_trigger *trigger);
 uint64_t check_paid_ns(const struct check *check, const struct definition_trigger *trigger);
 // What a right clock shows, by what START says of ours; only intervals may go by that.

@@ -62,8 +62,8 @@ uint64_t check_period_ns(const struct definition_trigger *trigger)
 
 uint64_t check_paid_ns(const struct check *check, const struct definition_trigger *trigger)
 {
-    return intervals_paid_ns(check->world->intervals, &check->job_hash, check->start->trigger,
-                             check_period_ns(trigger), check->world->boottime_ns);
+    return pace_paid_ns(check->world->pace, &check->job_hash, check->start->trigger, check_period_ns(trigger),
+                        check->world->boottime_ns);
 }
 
 int64_t check_wall_ms(const struct check *check)

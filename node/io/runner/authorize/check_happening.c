@@ -51,8 +51,8 @@ static int judge_after_end(struct check *check, const struct definition_trigger 
 {
     const struct frame_start *start = check->start;
     const struct definition *definition = &check->definition;
-    const struct intervals_item *last =
-        intervals_find(check->world->intervals, &check->job_hash, start->trigger);
+    const struct pace_interval *last =
+        pace_find_interval(check->world->pace, &check->job_hash, start->trigger);
     int64_t first_ms =
         MAX_OF(stamp_wall_ms(definition->since) + (int64_t)trigger->period_ms, definition->not_before_ms);
     if (check_has_other_cause(check))
@@ -130,7 +130,7 @@ static size_t starts_per_hour(const struct definition_trigger *trigger)
 static int judge_event(struct check *check, const struct definition_trigger *trigger)
 {
     char name[NAME_JOB_ROOM];
-    check->event = events_find(&check->world->evidence->events, &check->start->cause_record);
+    check->event = shown_find_event(&check->world->evidence->shown, &check->start->cause_record);
     if (!check->event)
         return check_need(check, &check->start->cause_record);
     name_join_job(check->event->event.namespace_name, check->event->event.name, name);
@@ -190,12 +190,12 @@ static int judge_upstream_time(struct check *check, int64_t ended_ms)
 // the definitions of what it starts, not of what that comes after.
 //
 // A network process in wrong hands signs with this node's key, so it can invent an end. What it gains by
-// that is bounded: a start of a command that an operator signed to follow, RATE_PER_HOUR times an hour.
+// that is bounded: a start of a command that an operator signed to follow, PACE_AFTER_PER_HOUR times an hour.
 static int judge_upstream(struct check *check, const struct definition_trigger *trigger)
 {
     const struct evidence *evidence = check->world->evidence;
     const struct upstream_trigger of = {check->occurrence.job, trigger, check->start->trigger};
-    const struct shown_item *shown = shown_find(&evidence->shown, &check->start->cause_record);
+    const struct shown_cause *shown = shown_find_cause(&evidence->shown, &check->start->cause_record);
     struct upstream_end ends[LIMIT_UPSTREAM_COUNT_MAX];
     struct hash cause;
     int64_t ended_ms = 0;
@@ -213,12 +213,13 @@ static int judge_upstream(struct check *check, const struct definition_trigger *
         return check_deny(check, "what was shown is not what it comes after");
     if (!hash_equal(&cause, &check->start->cause_record))
         return check_deny(check, "what was shown has another cause");
-    check->after = (struct rate_start){check->job_hash, {{0}}, cause, check->world->now_ms};
+    check->after = (struct pace_after){check->job_hash, {{0}}, cause, check->world->now_ms};
     if (!trigger->all)
         check->after.upstream = job_hash_of(ends[0].job, 0);
-    if (!rate_allows(check->world->rate, &check->after))
+    if (!pace_allows_after(check->world->pace, &check->after))
         return check_deny(check, "it came after %s %d times within an hour",
-                          trigger->all ? "other jobs" : name_short_job(ends[0].job), (int)RATE_PER_HOUR);
+                          trigger->all ? "other jobs" : name_short_job(ends[0].job),
+                          (int)PACE_AFTER_PER_HOUR);
     check->shown = shown;
     check_part_series(check);
     return judge_upstream_time(check, ended_ms);

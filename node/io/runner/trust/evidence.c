@@ -129,10 +129,8 @@ void evidence_close(struct evidence *evidence)
     directory_deinit(&evidence->directory);
     directory_deinit(&evidence->others);
     shown_deinit(&evidence->shown);
-    events_deinit(&evidence->events);
     floors_close(&evidence->floors);
     definition_cache_deinit(&evidence->definitions);
-    orders_deinit(&evidence->orders);
 }
 
 uint64_t evidence_lost_bytes(const struct evidence *evidence)

@@ -17,9 +17,7 @@
 #include "crdt/directory.h"
 #include "crdt/permission.h"
 #include "node/io/runner/trust/definition_cache.h"
-#include "node/io/runner/trust/events.h"
 #include "node/io/runner/trust/floors.h"
-#include "node/io/runner/trust/orders.h"
 #include "node/io/runner/trust/pin.h"
 #include "node/io/runner/trust/shown.h"
 #include "proto/frame.h"
@@ -34,10 +32,8 @@ struct evidence {
     struct applog node_file;
     struct floors floors;
     struct definition_cache definitions;
-    struct orders orders;
     struct directory others; // nodes that signed what was shown; in memory, and nothing of them is ours
     struct shown shown;
-    struct events events;
 };
 
 // What became of a record: a FLOOR frame.

@@ -3,6 +3,7 @@
 
 #include "crdt/scope.h"
 #include "node/core/ledger/occurrence.h"
+#include "node/core/ledger/row.h"
 #include "node/io/runner/trust/evidence.h"
 
 enum { OTHER_RECORD_COUNT_MAX = 16384 };
@@ -192,7 +193,7 @@ static bool is_target(const struct evidence *evidence, const struct order *order
 
 static int feed_order(struct feeding *feeding, const struct floors_signed *by)
 {
-    struct orders_item item = {.id = by->id, .signer = by->signer};
+    struct shown_order item = {.id = by->id, .signer = by->signer};
     if (order_decode(feeding->envelope.body, &feeding->arena, &item.order) != 0)
         return refuse(feeding, "the order is malformed");
     const struct permission_request request = {.action = SCOPE_TRIGGER,
@@ -203,7 +204,7 @@ static int feed_order(struct feeding *feeding, const struct floors_signed *by)
     item.order.targets = NULL;
     item.order.target_count = 0;
     if (is_permitted(feeding, request) && item.order.action == ORDER_RUN)
-        orders_add(&feeding->evidence->orders, &item);
+        shown_add_order(&feeding->evidence->shown, &item);
     return 0;
 }
 
@@ -213,12 +214,12 @@ static int feed_event(struct feeding *feeding, const struct floors_signed *by)
     struct evidence *evidence = feeding->evidence;
     bool is_of_operator = authority_log_find_operator(&evidence->authority, &by->signer) != NULL;
     bool is_of_node = !is_of_operator && evidence_node(evidence, &by->signer);
-    struct events_item item = {.id = by->id, .signer = by->signer, .is_of_node = is_of_node};
+    struct shown_event item = {.id = by->id, .signer = by->signer, .is_of_node = is_of_node};
     if (!is_signed_by(feeding, is_of_operator || is_of_node ? find_key(evidence, &by->signer) : NULL))
         return 0;
     if (event_record_decode(feeding->envelope.body, &feeding->arena, &item.event) != 0)
         return refuse(feeding, "the event is malformed");
-    events_add(&evidence->events, &item);
+    shown_add_event(&evidence->shown, &item);
     return 0;
 }
 
@@ -275,51 +276,34 @@ int evidence_feed(struct evidence *evidence, struct bytes bytes, struct evidence
 
 // --- ends of other jobs ------------------------------------------------------
 
-static void fill(const struct ledger_occurrence *from, struct shown_end *end)
+// Of a result or a verdict.
+static struct shown_end end_of(const struct event_row *row)
 {
-    memcpy(end->job, from->job, sizeof end->job);
-    end->end.occurrence = occurrence_id_of(from);
-    end->end.due_ms = from->due_ms;
-    end->end.cause = from->cause;
-}
-
-static bool read_result(const struct envelope *envelope, size_t index, struct arena *arena,
-                        struct shown_end *end)
-{
-    struct ledger_result *results;
-    size_t count;
-    if (ledger_results_decode(envelope->body, arena, &results, &count) || index >= count)
-        return false;
-    fill(&results[index].occurrence, end);
-    end->run = results[index].run;
-    end->end.status = results[index].status;
-    end->end.ended_ms = results[index].ended_ms;
-    return true;
-}
-
-static bool read_verdict(const struct envelope *envelope, size_t index, struct arena *arena,
-                         struct shown_end *end)
-{
-    struct ledger_verdict *verdicts;
-    size_t count;
-    if (ledger_verdicts_decode(envelope->body, arena, &verdicts, &count) || index >= count)
-        return false;
-    fill(&verdicts[index].occurrence, end);
-    end->end.status = verdicts[index].status;
-    end->end.ended_ms = verdicts[index].at_ms;
-    return true;
+    const struct ledger_occurrence *occurrence = row_occurrence(row);
+    struct shown_end end = {.signer = row->signer,
+                            .end = {.occurrence = occurrence_id_of(occurrence),
+                                    .due_ms = occurrence->due_ms,
+                                    .cause = occurrence->cause,
+                                    .status = row_status(row),
+                                    .ended_ms = row_written_ms(row)}};
+    memcpy(end.job, occurrence->job, sizeof end.job);
+    if (row->kind == EVENT_ROW_RESULT)
+        end.run = row->is.result.run;
+    return end;
 }
 
 static bool read_end(const struct envelope *envelope, size_t index, struct shown_end *ret_end)
 {
     struct arena arena = {0};
-    struct shown_end end = {.signer = envelope->signer};
+    struct row_list list;
+    struct event_row row = {.signer = envelope->signer};
     arena_allow(&arena, envelope->body.size);
-    bool is_read = envelope->kind == ENVELOPE_RESULT ? read_result(envelope, index, &arena, &end)
-                                                     : read_verdict(envelope, index, &arena, &end);
+    bool is_read = row_list_decode(envelope, &arena, &list) == 0 && index < list.count;
+    if (is_read) {
+        row_list_get(&list, index, &row);
+        *ret_end = end_of(&row);
+    }
     arena_deinit(&arena);
-    if (is_read)
-        *ret_end = end;
     return is_read;
 }
 
@@ -350,5 +334,5 @@ void evidence_show(struct evidence *evidence, const struct frame *frame, struct 
     if (why_not)
         reason_set(&ret_answer->reason, "%s", why_not);
     else
-        shown_put(&evidence->shown, &frame->record, frame->place, &end);
+        shown_add_end(&evidence->shown, &frame->record, frame->place, &end);
 }
