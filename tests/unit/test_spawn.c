@@ -287,19 +287,17 @@ static void the_environment_is_exactly_the_one_promised(void **state)
     struct world *world = *state;
     struct environment environment;
     struct definition_pair own[] = {{"GREETING", "hello"}, {"LANG", "de_DE.UTF-8"}};
-    const struct definition_pair about[] = {{"KATYDID_BOOT", "b0"}};
     struct definition definition = {.environment = own, .environment_count = 2};
     struct environment_run of_run = {.job = "main/digest",
                                      .run = {{0xab, 0x01}},
                                      .due_ms = 1790000000123,
                                      .attempt = 2,
                                      .node = "nas",
-                                     .cause = "boot",
-                                     .more = about,
-                                     .more_count = 1};
+                                     .cause = "boot"};
     char expected[2048];
     setenv("SECRET_OF_THE_AGENT", "x", 1);
     environment_init(&environment, &definition, world->me, &of_run);
+    environment_set(&environment, "KATYDID_BOOT", "b0");
     world->request.environment = environment.entries;
     world->request.path = environment_find(&environment, "PATH");
     const char *const argv[] = {"env", NULL};

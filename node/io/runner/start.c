@@ -5,27 +5,23 @@
 
 #include "node/io/clock.h"
 #include "node/io/notice.h"
-#include "node/io/runner/exec/environment.h"
 #include "node/io/runner/exec/spawn.h"
 #include "node/io/runner/runner_state.h"
 #include "node/io/runner/start_cause.h"
+
+static struct bytes input_of(const struct check *check)
+{
+    if (check->definition.standard_input)
+        return bytes_of_text(check->definition.standard_input);
+    return check->event && check->definition.event_input ? check->event->event.data : (struct bytes){0};
+}
 
 static void hand_over(struct runner *runner, const struct check *check, const struct spawn_pipes *pipes,
                       struct processes_run *run)
 {
     const struct definition *definition = &check->definition;
-    struct start_cause cause;
-    start_cause_init(&cause, check);
-    const struct environment_run of_run = {.job = check->occurrence.job,
-                                           .run = check->run,
-                                           .due_ms = cause.due_ms,
-                                           .attempt = check->start->attempt,
-                                           .node = check->self->name,
-                                           .cause = cause.text,
-                                           .more = cause.pairs,
-                                           .more_count = cause.count};
     struct environment environment;
-    environment_init(&environment, definition, &check->user, &of_run);
+    start_cause_describe(check, &environment);
     const char **argv = base_alloc(definition->argument_count + 4, sizeof *argv);
     for (size_t i = 0; i < definition->argument_count; i++)
         argv[i] = definition->argv[i];
@@ -34,17 +30,15 @@ static void hand_over(struct runner *runner, const struct check *check, const st
         argv[1] = "-c";
         argv[2] = definition->shell;
     }
-    const char *input = definition->standard_input;
     const struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv, // exec changes none of them
                                           .environment = environment.entries,
                                           .path = environment_find(&environment, "PATH"),
                                           .account = &check->user,
                                           .directory = definition->directory,
-                                          .standard_input = input ? bytes_of_text(input) : cause.input};
+                                          .standard_input = input_of(check)};
     run->starting = starters_add(runner->starters, &run->id, &request, pipes);
     free(argv);
     environment_deinit(&environment);
-    start_cause_deinit(&cause);
 }
 
 static struct processes_run new_run(const struct check *check, int64_t wall_ms, uint64_t now_ms)

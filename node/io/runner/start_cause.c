@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "crdt/stamp.h"
+#include "node/core/calendar/instant.h"
+#include "node/core/calendar/text/trigger_text.h"
 #include "node/core/cause/member_change.h"
 #include "node/io/runner/watches.h"
 
@@ -21,12 +23,6 @@ static const char *text_of(const struct check *check)
         return "backfill";
     enum definition_trigger_kind kind = check->definition.triggers[check->start->trigger].kind;
     return TEXT_AT(texts, kind, check->start->cause == FRAME_CATCH_UP ? "catch-up" : "schedule");
-}
-
-static void add(struct start_cause *cause, const char *name, const char *value)
-{
-    assert(cause->count < START_CAUSE_COUNT_MAX);
-    cause->pairs[cause->count++] = (struct definition_pair){name, value};
 }
 
 static int64_t due_ms(const struct check *check)
@@ -59,58 +55,68 @@ static void add_path(struct buffer *out, const char *folder, const char *name)
     add_escaped(out, name);
 }
 
+// Uses `text` up.
+static void set_text(struct environment *environment, const char *name, struct buffer *text)
+{
+    buffer_add_u8(text, 0);
+    environment_set(environment, name, (const char *)text->data);
+    buffer_deinit(text);
+}
+
 // Lines are separated, not ended: what is about one file is that file alone.
-static void add_files(struct start_cause *cause, const struct check *check)
+static void add_files(struct environment *environment, const struct check *check)
 {
     const struct watch_report *report = &check->news->report;
     const char *path = check->definition.triggers[check->start->trigger].path, *name = NULL;
+    struct buffer files = {0}, changes = {0};
+    char more[16];
     uint32_t what, told = 0;
     for (; (name = watch_report_next(report, name, &what)); told++) {
         const char *word = definition_file_change_text(what);
-        size_t before = cause->files.size;
+        size_t before = files.size;
         if (told)
-            buffer_add_u8(&cause->files, '\n');
-        add_path(&cause->files, path, name);
-        if (told && cause->files.size >= LIMIT_CHANGED_PATHS_SIZE_MAX) {
-            cause->files.size = before;
+            buffer_add_u8(&files, '\n');
+        add_path(&files, path, name);
+        if (told && files.size >= LIMIT_CHANGED_PATHS_SIZE_MAX) {
+            files.size = before;
             break;
         }
         if (told)
-            buffer_add_u8(&cause->changes, '\n');
-        buffer_add_text(&cause->changes, word);
+            buffer_add_u8(&changes, '\n');
+        buffer_add_text(&changes, word);
     }
-    buffer_add_u8(&cause->files, 0);
-    buffer_add_u8(&cause->changes, 0);
-    snprintf(cause->more, sizeof cause->more, "%u", report->count - told);
-    add(cause, "KATYDID_FILE", (const char *)cause->files.data);
-    add(cause, "KATYDID_FILE_CHANGE", (const char *)cause->changes.data);
-    add(cause, "KATYDID_FILE_MORE", cause->more);
+    snprintf(more, sizeof more, "%u", report->count - told);
+    set_text(environment, "KATYDID_FILE", &files);
+    set_text(environment, "KATYDID_FILE_CHANGE", &changes);
+    environment_set(environment, "KATYDID_FILE_MORE", more);
 }
 
-static void add_word(char *text, size_t room, const char *word)
+static void add_word(struct buffer *words, const char *word)
 {
-    size_t used = strlen(text);
-    snprintf(text + used, room - used, "%s%s", used ? " " : "", word);
+    if (words->size)
+        buffer_add_u8(words, ' ');
+    buffer_add_text(words, word);
 }
 
-static void add_upstream(struct start_cause *cause, const struct shown_cause *shown)
+static void add_upstream(struct environment *environment, const struct shown_cause *shown)
 {
+    struct buffer jobs = {0}, outcomes = {0}, runs = {0}, dues = {0};
     for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX && shown->ends[i]; i++) {
         const struct shown_end *end = shown->ends[i];
         char run[2 * RUN_ID_SIZE + 1] = "-", due[INSTANT_TEXT_SIZE] = "-";
-        if (memcmp(&end->run, &(struct run_id){{0}}, sizeof end->run) != 0)
+        if (!run_id_equal(&end->run, &(struct run_id){{0}}))
             hex_encode(end->run.b, RUN_ID_SIZE, run);
         if (end->end.due_ms)
             instant_print(end->end.due_ms, due);
-        add_word(cause->jobs, sizeof cause->jobs, end->job);
-        add_word(cause->outcomes, sizeof cause->outcomes, ledger_status_text(end->end.status));
-        add_word(cause->runs, sizeof cause->runs, run);
-        add_word(cause->dues, sizeof cause->dues, due);
+        add_word(&jobs, end->job);
+        add_word(&outcomes, ledger_status_text(end->end.status));
+        add_word(&runs, run);
+        add_word(&dues, due);
     }
-    add(cause, "KATYDID_UPSTREAM_JOB", cause->jobs);
-    add(cause, "KATYDID_UPSTREAM_OUTCOME", cause->outcomes);
-    add(cause, "KATYDID_UPSTREAM_RUNS", cause->runs);
-    add(cause, "KATYDID_UPSTREAM_DUE", cause->dues);
+    set_text(environment, "KATYDID_UPSTREAM_JOB", &jobs);
+    set_text(environment, "KATYDID_UPSTREAM_OUTCOME", &outcomes);
+    set_text(environment, "KATYDID_UPSTREAM_RUNS", &runs);
+    set_text(environment, "KATYDID_UPSTREAM_DUE", &dues);
 }
 
 static const char *signer_of(const struct check *check)
@@ -122,48 +128,46 @@ static const char *signer_of(const struct check *check)
     return operator_ ? operator_->name : node ? node->name : "";
 }
 
-static void tell_event(struct start_cause *cause, const struct check *check)
+static void tell_event(struct environment *environment, const struct check *check)
 {
     const struct event_record *event = &check->event->event;
-    name_join_job(event->namespace_name, event->name, cause->event);
-    add(cause, "KATYDID_EVENT", cause->event);
-    add(cause, "KATYDID_EVENT_FROM", signer_of(check));
-    if (check->definition.event_input) {
-        cause->input = event->data;
-    } else if (!event->data.size || !memchr(event->data.data, 0, event->data.size)) {
-        cause->data = base_alloc(1, event->data.size + 1);
-        if (event->data.size)
-            memcpy(cause->data, event->data.data, event->data.size);
-        add(cause, "KATYDID_EVENT_DATA", cause->data);
-    }
+    char name[NAME_JOB_ROOM];
+    struct buffer data = {0};
+    name_join_job(event->namespace_name, event->name, name);
+    environment_set(environment, "KATYDID_EVENT", name);
+    environment_set(environment, "KATYDID_EVENT_FROM", signer_of(check));
+    if (check->definition.event_input || (event->data.size && memchr(event->data.data, 0, event->data.size)))
+        return;
+    buffer_add(&data, event->data.data, event->data.size);
+    set_text(environment, "KATYDID_EVENT_DATA", &data);
 }
 
-void start_cause_deinit(struct start_cause *cause)
+void start_cause_describe(const struct check *check, struct environment *environment)
 {
-    free(cause->data);
-    buffer_deinit(&cause->files);
-    buffer_deinit(&cause->changes);
-    *cause = (struct start_cause){0};
-}
-
-void start_cause_init(struct start_cause *cause, const struct check *check)
-{
-    *cause = (struct start_cause){.text = text_of(check), .due_ms = due_ms(check), .trigger = "order"};
+    char trigger[TRIGGER_TEXT_SIZE] = "order", boot[2 * 16 + 1];
+    const struct environment_run run = {.job = check->occurrence.job,
+                                        .run = check->run,
+                                        .due_ms = due_ms(check),
+                                        .attempt = check->start->attempt,
+                                        .node = check->self->name,
+                                        .cause = text_of(check)};
+    environment_init(environment, &check->definition, &check->user, &run);
     if (check->start->trigger < check->definition.trigger_count)
-        trigger_text_print(&check->definition.triggers[check->start->trigger], cause->trigger);
-    add(cause, "KATYDID_TRIGGER", cause->trigger);
+        trigger_text_print(&check->definition.triggers[check->start->trigger], trigger);
+    environment_set(environment, "KATYDID_TRIGGER", trigger);
     if (check->event)
-        tell_event(cause, check);
+        tell_event(environment, check);
     if (check->member) {
-        add(cause, "KATYDID_MEMBER", check->member->name);
-        add(cause, "KATYDID_MEMBER_CHANGE", member_change_text(check->start->member.change));
+        environment_set(environment, "KATYDID_MEMBER", check->member->name);
+        environment_set(environment, "KATYDID_MEMBER_CHANGE",
+                        member_change_text(check->start->member.change));
     }
-    if (strcmp(cause->text, "boot") == 0) {
-        hex_encode(check->world->boot, 16, cause->boot);
-        add(cause, "KATYDID_BOOT", cause->boot);
+    if (strcmp(run.cause, "boot") == 0) {
+        hex_encode(check->world->boot, 16, boot);
+        environment_set(environment, "KATYDID_BOOT", boot);
     }
     if (check->news)
-        add_files(cause, check);
+        add_files(environment, check);
     if (check->shown)
-        add_upstream(cause, check->shown);
+        add_upstream(environment, check->shown);
 }

@@ -21,31 +21,10 @@
 #ifndef NODE_IO_RUNNER_START_CAUSE_H
 #define NODE_IO_RUNNER_START_CAUSE_H
 
-#include "node/core/calendar/instant.h"
-#include "node/core/calendar/text/trigger_text.h"
 #include "node/io/runner/authorize/check.h"
+#include "node/io/runner/exec/environment.h"
 
-enum { START_CAUSE_COUNT_MAX = 8 };
-
-struct start_cause {
-    const char *text;
-    int64_t due_ms;
-    struct definition_pair pairs[START_CAUSE_COUNT_MAX]; // values point into this, or into the check
-    size_t count;
-    char trigger[TRIGGER_TEXT_SIZE];
-    char boot[2 * 16 + 1];
-    struct buffer files, changes; // owned; of a file trigger
-    char more[16];
-    char jobs[LIMIT_UPSTREAM_COUNT_MAX * NAME_JOB_ROOM], outcomes[LIMIT_UPSTREAM_COUNT_MAX * 16];
-    char runs[LIMIT_UPSTREAM_COUNT_MAX * (2 * RUN_ID_SIZE + 1)];
-    char dues[LIMIT_UPSTREAM_COUNT_MAX * INSTANT_TEXT_SIZE];
-    char event[NAME_JOB_ROOM];
-    char *data;         // owned; NULL: none
-    struct bytes input; // of an event, for standard input
-};
-
-// Of a start that passed the checks. `cause` must not move, and `check` outlives it.
-void start_cause_init(struct start_cause *cause, const struct check *check);
-void start_cause_deinit(struct start_cause *cause);
+// The whole environment of a start that passed the checks; the caller's to deinit.
+void start_cause_describe(const struct check *check, struct environment *environment);
 
 #endif

@@ -15,7 +15,7 @@ static char **find_entry(const struct environment *environment, const char *name
     return NULL;
 }
 
-static void set(struct environment *environment, const char *name, const char *value)
+void environment_set(struct environment *environment, const char *name, const char *value)
 {
     size_t room = strlen(name) + strlen(value) + 2;
     char *entry = base_alloc(1, room);
@@ -25,36 +25,34 @@ static void set(struct environment *environment, const char *name, const char *v
         free(*existing);
         *existing = entry;
     } else {
+        GROW(environment->entries, environment->count + 2, environment->capacity);
         environment->entries[environment->count++] = entry;
+        environment->entries[environment->count] = NULL;
     }
 }
 
 void environment_init(struct environment *environment, const struct definition *definition,
                       const struct account *account, const struct environment_run *run)
 {
-    const size_t own = 12 + run->more_count; // the names set below
     char run_text[2 * RUN_ID_SIZE + 1], attempt[16], due[INSTANT_TEXT_SIZE];
     *environment = (struct environment){0};
-    environment->entries = base_alloc(own + definition->environment_count + 1, sizeof(char *));
-    set(environment, "PATH", ENVIRONMENT_PATH);
-    set(environment, "HOME", account->home);
-    set(environment, "USER", account->name);
-    set(environment, "LOGNAME", account->name);
-    set(environment, "SHELL", "/bin/sh");
-    set(environment, "LANG", "C.UTF-8");
+    environment_set(environment, "PATH", ENVIRONMENT_PATH);
+    environment_set(environment, "HOME", account->home);
+    environment_set(environment, "USER", account->name);
+    environment_set(environment, "LOGNAME", account->name);
+    environment_set(environment, "SHELL", "/bin/sh");
+    environment_set(environment, "LANG", "C.UTF-8");
     for (size_t i = 0; i < definition->environment_count; i++)
-        set(environment, definition->environment[i].key, definition->environment[i].value);
+        environment_set(environment, definition->environment[i].key, definition->environment[i].value);
     hex_encode(run->run.b, sizeof run->run.b, run_text);
     instant_print(run->due_ms, due);
     snprintf(attempt, sizeof attempt, "%u", (unsigned)run->attempt);
-    set(environment, "KATYDID_JOB", run->job);
-    set(environment, ENVIRONMENT_RUN, run_text);
-    set(environment, "KATYDID_DUE", due);
-    set(environment, "KATYDID_ATTEMPT", attempt);
-    set(environment, "KATYDID_NODE", run->node);
-    set(environment, "KATYDID_CAUSE", run->cause);
-    for (size_t i = 0; i < run->more_count; i++)
-        set(environment, run->more[i].key, run->more[i].value);
+    environment_set(environment, "KATYDID_JOB", run->job);
+    environment_set(environment, ENVIRONMENT_RUN, run_text);
+    environment_set(environment, "KATYDID_DUE", due);
+    environment_set(environment, "KATYDID_ATTEMPT", attempt);
+    environment_set(environment, "KATYDID_NODE", run->node);
+    environment_set(environment, "KATYDID_CAUSE", run->cause);
 }
 
 void environment_deinit(struct environment *environment)

@@ -19,20 +19,19 @@ struct environment_run {
     struct run_id run;
     int64_t due_ms;
     uint32_t attempt;
-    const char *node;                   // name
-    const char *cause;                  // "schedule", "order", "boot" ...
-    const struct definition_pair *more; // about the cause: KATYDID_...
-    size_t more_count;
+    const char *node;  // name
+    const char *cause; // "schedule", "order", "boot" ...
 };
 
 struct environment {
     char **entries; // owned; "NAME=value", ends with NULL
-    size_t count;
+    size_t count, capacity;
 };
 
 void environment_init(struct environment *environment, const struct definition *definition,
                       const struct account *account, const struct environment_run *run);
 void environment_deinit(struct environment *environment);
-const char *environment_find(const struct environment *environment, const char *name); // NULL: not set
+void environment_set(struct environment *environment, const char *name, const char *value); // copies both
+const char *environment_find(const struct environment *environment, const char *name);      // NULL: not set
 
 #endif
