@@ -88,10 +88,8 @@ static bool bind_all(const struct listen_wish *wish, struct tcp *tcp, struct udp
 
 static void add_reached(struct listen_result *result, const struct address *address)
 {
-    for (size_t i = 0; i < result->reached_count; i++)
-        if (address_equal(&result->reached[i], address))
-            return;
-    if (result->reached_count < LIMIT_ADDRESS_COUNT_MAX)
+    if (result->reached_count < LIMIT_ADDRESS_COUNT_MAX &&
+        !address_is_among(address, result->reached, result->reached_count))
         result->reached[result->reached_count++] = *address;
 }
 

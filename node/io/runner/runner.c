@@ -58,19 +58,19 @@ static int fail(const char *what, const char *why)
 static int open_directory(struct runner *runner)
 {
     int outcome = agent_dir_open(&runner->dir, runner->options->directory);
-    if (outcome == 0 && agent_dir_has_left(&runner->dir)) {
+    if (outcome != 0) {
+        notice_say(EFFECT_ERROR, "%s", runner->dir.why);
+        return outcome == AGENT_DIR_ABSENT ? RUNNER_NO_AGENT : 1;
+    }
+    if (agent_dir_has_left(&runner->dir)) {
         notice_say(
             EFFECT_ERROR,
             "the node of %s left its fleet: erase it with katydid leave --erase --dir %s, then join again",
             runner->dir.path, runner->dir.path);
         return 1;
     }
-    if (outcome == 0) {
-        agent_dir_take_back_leave(runner->options->directory); // of an agent that died over it
-        return 0;
-    }
-    notice_say(EFFECT_ERROR, "%s", runner->dir.why);
-    return outcome == AGENT_DIR_ABSENT ? RUNNER_NO_AGENT : 1;
+    agent_dir_take_back_leave(runner->options->directory); // of an agent that died over it
+    return 0;
 }
 
 static int open_state(struct runner *runner)

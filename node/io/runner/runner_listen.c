@@ -6,6 +6,7 @@
 #include "node/io/clock.h"
 #include "node/io/notice.h"
 #include "node/io/runner/runner_state.h"
+#include "proto/sorted.h"
 
 static void answer(struct runner *runner, const struct evidence_answer *answer)
 {
@@ -27,7 +28,7 @@ static void park(struct runner *runner, const struct frame_start *start, const s
 {
     const struct frame frame = {.kind = FRAME_NEED, .record = *needed};
     if (runner->parked_count == RUNNER_PARKED_COUNT_MAX)
-        memmove(runner->parked, runner->parked + 1, --runner->parked_count * sizeof runner->parked[0]);
+        SORTED_REMOVE(runner->parked, runner->parked_count, 0);
     runner->parked[runner->parked_count++] = (struct runner_parked){*start, *needed};
     runner_send(runner, &frame, NULL);
 }

@@ -76,7 +76,6 @@ struct runner {
 // runner_talk.c - what is said to the network process
 void runner_send(struct runner *runner, const struct frame *frame, const struct processes_run *with_pipes);
 void runner_greet(struct runner *runner);
-void runner_hello(struct runner *runner); // the first word; again when what it says has changed
 // The journal cannot be written: nothing starts here any more.
 void runner_give_up(struct runner *runner, int error);
 void runner_beat(struct runner *runner);

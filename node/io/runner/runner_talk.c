@@ -57,7 +57,8 @@ static uint16_t count_slots(const struct runner *runner)
     return (uint16_t)MIN_OF(room / 4, (rlim_t)LIMIT_RUNNING_COUNT_MAX);
 }
 
-void runner_hello(struct runner *runner)
+// The first word; again when what it says has changed.
+static void say_hello(struct runner *runner)
 {
     bool apart = agent_dir_has_own_network_user(&runner->dir);
     struct frame hello = {.kind = FRAME_HELLO,
@@ -73,13 +74,13 @@ void runner_give_up(struct runner *runner, int error)
 {
     notice_say(EFFECT_ERROR, "the journal cannot be written: %s; nothing starts", strerror(-error));
     if (runner->journal.log.failed && !runner->has_given_up)
-        runner_hello(runner);
+        say_hello(runner);
     runner->has_given_up = runner->journal.log.failed;
 }
 
 void runner_greet(struct runner *runner)
 {
-    runner_hello(runner);
+    say_hello(runner);
     for (size_t i = 0; i < runner->processes.count; i++)
         tell_run(runner, runner->processes.items[i]);
     runner_beat(runner);

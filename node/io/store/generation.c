@@ -20,20 +20,16 @@ enum {
 // The number and its check, then zeros.
 static void encode(uint64_t number, uint8_t out[PLACE_SIZE])
 {
-    struct hasher hasher;
-    hasher_start(&hasher, "katydid-generation");
-    hasher_add_u64(&hasher, number);
-    struct hash check = hasher_finish(&hasher);
     memset(out, 0, PLACE_SIZE);
-    for (size_t i = 0; i < sizeof number; i++)
-        out[i] = (uint8_t)(number >> (8 * i));
+    bytes_store(number, out, sizeof number);
+    struct hash check = hash_tagged("katydid-generation", bytes_of(out, sizeof number));
     memcpy(out + sizeof number, check.b, sizeof check.b);
 }
 
 static uint64_t decode(const uint8_t place[PLACE_SIZE])
 {
     uint8_t expected[PLACE_SIZE];
-    uint64_t number = reader_u64(&(struct reader){.rest = bytes_of(place, PLACE_SIZE)});
+    uint64_t number = bytes_load(place, sizeof number);
     encode(number, expected);
     return memcmp(place, expected, PLACE_SIZE) == 0 ? number : 0;
 }

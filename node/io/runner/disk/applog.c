@@ -22,9 +22,9 @@ static const char MAGIC[MAGIC_SIZE] = "katydid-log-1\n";
 static void check_of(struct bytes payload, uint8_t out[CHECK_SIZE])
 {
     uint8_t full[crypto_generichash_BYTES_MIN];
-    uint8_t length[4] = {(uint8_t)payload.size, (uint8_t)(payload.size >> 8), (uint8_t)(payload.size >> 16),
-                         (uint8_t)(payload.size >> 24)};
+    uint8_t length[4];
     crypto_generichash_state state;
+    bytes_store(payload.size, length, sizeof length);
     crypto_generichash_init(&state, NULL, 0, sizeof full);
     crypto_generichash_update(&state, length, sizeof length);
     crypto_generichash_update(&state, payload.data, payload.size);

@@ -69,8 +69,7 @@ static void remove_open(struct journal *journal, struct journal_open_run *open)
     size_t at;
     bool found = sorted_find(SORTED(journal->open, journal->open_count, compare), &open->run, &at);
     assert(found);
-    memmove(&journal->open[at], &journal->open[at + 1],
-            (--journal->open_count - at) * sizeof(struct journal_open_run *));
+    SORTED_REMOVE(journal->open, journal->open_count, at);
     buffer_deinit(&open->mark);
     free(open);
 }

@@ -14,9 +14,7 @@ struct seen_key seen_key_of(const struct ledger_occurrence *occurrence)
     struct hasher hasher;
     struct hash hash;
     if (occurrence->trigger == OCCURRENCE_ORDER) {
-        hasher_start(&hasher, "katydid-seen-order");
-        hasher_add(&hasher, occurrence->cause.b, sizeof occurrence->cause.b);
-        hash = hasher_finish(&hasher);
+        hash = hash_tagged("katydid-seen-order", bytes_of(occurrence->cause.b, sizeof occurrence->cause.b));
         memcpy(key.occurrence, hash.b, sizeof key.occurrence);
         key.due_ms = 0;
         return key;
@@ -45,8 +43,7 @@ void seen_deinit(struct seen *seen)
 // The slot of this key, or the empty one where it would go.
 static struct seen_entry *find_slot(const struct seen *seen, const struct seen_key *key)
 {
-    uint64_t start;
-    memcpy(&start, key->occurrence, sizeof start); // a hash already
+    uint64_t start = bytes_load(key->occurrence, sizeof start); // a hash already
     for (size_t i = (size_t)start & (seen->slot_count - 1);; i = (i + 1) & (seen->slot_count - 1)) {
         struct seen_entry *entry = &seen->slots[i];
         if (entry->attempt == 0 ||

@@ -322,8 +322,8 @@ void starters_give_up(struct starters_item *item)
     struct starters *starters = item->starters;
     pthread_mutex_lock(&starters->mutex);
     item->is_given_up = true;
-    if (pid_of(item) >
-        0) // not reaped: only who takes it from `done` lets that happen, or its thread at its end
+    // Not reaped: only who takes it from `done` lets that happen, or its thread at its end.
+    if (pid_of(item) > 0)
         kill(pid_of(item), SIGKILL);
     pthread_mutex_unlock(&starters->mutex);
 }
