@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "node/core/calendar/zone_link.h"
+#include "node/io/file.h"
 #include "proto/limits.h"
 
 static int open_file(const char *folder, const char *name)
@@ -30,11 +31,9 @@ int zone_source_open(const char *folder, const char *name)
 
 int zone_source_read(int file, struct buffer *out)
 {
-    uint8_t part[4096];
-    ssize_t size;
-    while ((size = read(file, part, sizeof part)) > 0 && out->size <= LIMIT_ZONE_FILE_SIZE_MAX)
-        buffer_add(out, part, (size_t)size);
-    int error = size < 0 ? -errno : size > 0 || out->size > LIMIT_ZONE_FILE_SIZE_MAX ? -EFBIG : 0;
+    int error = file_read(file, LIMIT_ZONE_FILE_SIZE_MAX, out);
+    if (out->size > LIMIT_ZONE_FILE_SIZE_MAX)
+        error = -EFBIG;
     if (error)
         buffer_clear(out);
     return error;

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "node/cli/output/print.h"
+#include "node/io/file.h"
 #include "node/io/store/ballast.h"
 #include "node/io/store/store.h"
 
@@ -98,12 +99,6 @@ static void make_ballasts(const struct agent_dir *dir)
         (void)ballast_make(dir->runner);
 }
 
-static bool is_there(int directory, const char *name)
-{
-    struct stat status;
-    return fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
-}
-
 static int rename_any(int directory, const char *from, const char *to)
 {
     return renameat(directory, from, directory, to) == 0 || errno == ENOENT ? 0 : -errno;
@@ -117,7 +112,7 @@ static int put_store_aside(int directory)
     do {
         snprintf(file, sizeof file, "former-%u.db", ++number);
         snprintf(log, sizeof log, "%s-wal", file);
-    } while (is_there(directory, file) || is_there(directory, log));
+    } while (file_is_there(directory, file) || file_is_there(directory, log));
     int error = rename_any(directory, STORE_FILE, file);
     return error ? error : rename_any(directory, STORE_FILE "-wal", log);
 }

@@ -13,6 +13,7 @@
 #include "node/cli/agent/passphrase.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
+#include "node/io/file.h"
 
 enum {
     KEY_FILE_SIZE_MAX = 4096,
@@ -56,21 +57,6 @@ bool keystore_exists(const char *directory)
 
 // ---- files ----
 
-static int make_directories(const char *path)
-{
-    char part[PATH_MAX];
-    if (strlen(path) >= sizeof part)
-        return -ENAMETOOLONG;
-    strcpy(part, path);
-    for (char *slash = strchr(part + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        if (mkdir(part, 0700) && errno != EEXIST)
-            return -errno;
-        *slash = '/';
-    }
-    return mkdir(part, 0700) && errno != EEXIST ? -errno : 0;
-}
-
 // Only its owner may look inside, and that is who runs this command.
 static int check_private(const char *path, const struct stat *status, const char *mode)
 {
@@ -91,7 +77,9 @@ static int check_directory(const char *directory)
 
 int keystore_prepare(const char *directory)
 {
-    int error = make_directories(directory);
+    int error = file_make_above(directory, 0700);
+    if (!error && mkdir(directory, 0700) && errno != EEXIST)
+        error = -errno;
     if (error)
         return print_failure("%s: %s; choose another place with --keys", directory, strerror(-error));
     return check_directory(directory);

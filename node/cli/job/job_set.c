@@ -9,6 +9,7 @@
 
 #include "node/cli/job/job_value.h"
 #include "node/cli/output/print.h"
+#include "node/io/file.h"
 
 void job_set_deinit(struct job_set *set)
 {
@@ -132,19 +133,9 @@ bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema
 
 int job_set_read_text(const char *path, struct buffer *ret_text)
 {
-    bool is_stdin = strcmp(path, "-") == 0;
-    int file = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
-    uint8_t part[16384];
-    ssize_t size = file < 0 ? -1 : 1;
-    while (size > 0 && ret_text->size <= LIMIT_JOB_FILE_SIZE_MAX) {
-        size = read(file, part, sizeof part);
-        if (size > 0)
-            buffer_add(ret_text, part, (size_t)size);
-    }
-    int error = size < 0 ? errno : 0;
-    if (!is_stdin && file >= 0)
-        close(file);
-    return error ? print_failure("%s: %s", path, strerror(error)) : COMMAND_DONE;
+    int error = strcmp(path, "-") == 0 ? file_read(STDIN_FILENO, LIMIT_JOB_FILE_SIZE_MAX, ret_text)
+                                       : file_load(path, LIMIT_JOB_FILE_SIZE_MAX, ret_text);
+    return error ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
 }
 
 static int print_error(const char *name, const struct job_file_error *error)

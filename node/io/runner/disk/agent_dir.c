@@ -14,6 +14,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "node/io/file.h"
+
 static const char NETWORK_USER[] = "katydid";
 static const char LEFT_FILE[] = "left";
 static const char LEAVING_FILE[] = "leaving";
@@ -96,8 +98,7 @@ void agent_dir_take_back_leave(const char *path)
 
 bool agent_dir_is_asked_to_leave(const struct agent_dir *dir)
 {
-    struct stat status;
-    return fstatat(dir->runner, LEAVING_FILE, &status, AT_SYMLINK_NOFOLLOW) == 0;
+    return file_is_there(dir->runner, LEAVING_FILE);
 }
 
 int agent_dir_mark_left(const struct agent_dir *dir)
@@ -108,8 +109,7 @@ int agent_dir_mark_left(const struct agent_dir *dir)
 
 bool agent_dir_has_left(const struct agent_dir *dir)
 {
-    struct stat status;
-    return fstatat(dir->runner, LEFT_FILE, &status, AT_SYMLINK_NOFOLLOW) == 0;
+    return file_is_there(dir->runner, LEFT_FILE);
 }
 
 bool agent_dir_has_own_network_user(const struct agent_dir *dir)
@@ -164,21 +164,6 @@ static int take_lock(struct agent_dir *dir)
     // The number is for people. It is written over the old one: a full disk has room for that.
     if (pwrite(dir->lock, pid, (size_t)length, 0) == length && ftruncate(dir->lock, length) != 0)
         return refuse_errno(dir, "lock");
-    return 0;
-}
-
-static int make_above(const char *path)
-{
-    char above[PATH_MAX];
-    if (strlen(path) >= sizeof above)
-        return -ENAMETOOLONG;
-    strcpy(above, path);
-    for (char *slash = strchr(above + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        if (mkdir(above, 0755) != 0 && errno != EEXIST)
-            return -errno;
-        *slash = '/';
-    }
     return 0;
 }
 
@@ -251,7 +236,7 @@ static bool is_ours_to_take(const char *path)
 static int make_top(struct agent_dir *dir)
 {
     struct stat status;
-    int r = make_above(dir->path);
+    int r = file_make_above(dir->path, 0755);
     bool made = r == 0 && mkdir(dir->path, MODE_DIR) == 0;
     if (r == 0 && !made)
         r = -errno;

@@ -10,12 +10,10 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "node/io/file.h"
 #include "node/io/runner/exec/environment.h"
 
-enum {
-    ENVIRONMENT_SIZE_MAX = 4 * 1024 * 1024, // more than the kernel lets a program start with
-    CHUNK_SIZE = 16 * 1024,
-};
+enum { ENVIRONMENT_SIZE_MAX = 4 * 1024 * 1024 }; // more than the kernel lets a program start with
 
 int descendants_adopt(void)
 {
@@ -24,14 +22,7 @@ int descendants_adopt(void)
 
 static bool read_file(const char *path, struct buffer *out)
 {
-    uint8_t chunk[CHUNK_SIZE];
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t size = fd < 0 ? -1 : 0;
-    while (fd >= 0 && out->size < ENVIRONMENT_SIZE_MAX && (size = read(fd, chunk, CHUNK_SIZE)) > 0)
-        buffer_add(out, chunk, (size_t)size);
-    if (fd >= 0)
-        close(fd);
-    return size >= 0;
+    return file_load(path, ENVIRONMENT_SIZE_MAX, out) == 0;
 }
 
 static bool find_in(struct bytes environment, struct run_id *ret_run)

@@ -1,0 +1,48 @@
+#include "node/io/file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+int file_read(int file, size_t size_max, struct buffer *out)
+{
+    uint8_t part[16 * 1024];
+    ssize_t size = 0;
+    while (out->size <= size_max && (size = read(file, part, sizeof part)) > 0)
+        buffer_add(out, part, (size_t)size);
+    return size < 0 ? -errno : 0;
+}
+
+int file_load(const char *path, size_t size_max, struct buffer *out)
+{
+    int file = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    if (file < 0)
+        return -errno;
+    int error = file_read(file, size_max, out);
+    close(file);
+    return error;
+}
+
+bool file_is_there(int directory, const char *name)
+{
+    struct stat status;
+    return fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+int file_make_above(const char *path, mode_t mode)
+{
+    char above[PATH_MAX];
+    if (strlen(path) >= sizeof above)
+        return -ENAMETOOLONG;
+    strcpy(above, path);
+    for (char *slash = strchr(above + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        if (mkdir(above, mode) != 0 && errno != EEXIST)
+            return -errno;
+        *slash = '/';
+    }
+    return 0;
+}

@@ -1,0 +1,16 @@
+// file.h - what command line and agent both do with plain files. Errors are -errno.
+#ifndef NODE_IO_FILE_H
+#define NODE_IO_FILE_H
+
+#include <sys/types.h>
+
+#include "proto/bytes.h"
+
+// Appends all that is left to read, but stops once `out` is larger than `size_max`: that is no error here.
+int file_read(int file, size_t size_max, struct buffer *out);
+int file_load(const char *path, size_t size_max, struct buffer *out); // the same by its name
+bool file_is_there(int directory, const char *name);                  // a link counts, wherever it leads
+// Makes the folders above `path` that are missing.
+int file_make_above(const char *path, mode_t mode) WARN_UNUSED;
+
+#endif
