@@ -362,18 +362,6 @@ static bool open_rooms(struct daemon *daemon)
     return !result;
 }
 
-static void say_listening(const struct listen_result *listen)
-{
-    char text[LIMIT_ADDRESS_COUNT_MAX * (ADDRESS_TEXT_ROOM + 2)] = "";
-    size_t used = 0;
-    for (size_t i = 0; i < listen->bound_count; i++) {
-        char address[ADDRESS_TEXT_ROOM];
-        address_print(&listen->bound[i], address);
-        used += (size_t)snprintf(text + used, sizeof text - used, "%s%s", i ? ", " : "", address);
-    }
-    notice_say(EFFECT_INFO, "listening on %s", text);
-}
-
 static void boot(struct daemon *daemon, uint64_t generation)
 {
     const struct daemon_options *options = &daemon->options;
@@ -447,7 +435,7 @@ static void confine(struct confine_report *report)
 
 static void run(struct daemon *daemon, uint64_t generation)
 {
-    say_listening(&daemon->listen);
+    listen_say(&daemon->listen);
     listen_save_ports(CHILD_NET_FD, &daemon->options.wish, &daemon->listen);
     uv_signal_start(&daemon->terminate, terminated, SIGTERM);
     uv_prepare_start(&daemon->before_sleep, before_sleep);

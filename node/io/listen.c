@@ -156,6 +156,18 @@ bool listen_follow(const struct listen_wish *wish, struct listen_result *result)
     return true;
 }
 
+void listen_say(const struct listen_result *result)
+{
+    char text[LIMIT_ADDRESS_COUNT_MAX * (ADDRESS_TEXT_ROOM + 2)] = "";
+    size_t used = 0;
+    for (size_t i = 0; i < result->bound_count; i++) {
+        char address[ADDRESS_TEXT_ROOM];
+        address_print(&result->bound[i], address);
+        used += (size_t)snprintf(text + used, sizeof text - used, "%s%s", i ? ", " : "", address);
+    }
+    notice_say(EFFECT_INFO, "listening on %s", text);
+}
+
 // --- addresses kept in DIR/net ---
 
 void listen_load_ports(int directory, struct listen_wish *wish)

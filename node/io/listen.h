@@ -32,6 +32,7 @@ struct listen_result {
 // False with `why` when an address cannot be had.
 bool listen_bind(const struct listen_wish *wish, struct tcp *tcp, struct udp *udp,
                  struct listen_result *ret_result) WARN_UNUSED;
+void listen_say(const struct listen_result *result); // in the log: what is bound
 // Reads the addresses of this machine anew, for what is bound to all of them. True when others have to be
 // told of a change. A machine without a network keeps the addresses it had: it may get them back.
 bool listen_follow(const struct listen_wish *wish, struct listen_result *result) WARN_UNUSED;

@@ -1,8 +1,12 @@
 #include "node/io/socket.h"
 
 #include <arpa/inet.h>
+#include <netdb.h>
 #include <netinet/in.h>
+#include <stdlib.h>
 #include <string.h>
+
+enum { HOST_NAME_ROOM = 256 };
 
 void socket_from_address(const struct address *address, struct sockaddr_storage *ret_system)
 {
@@ -56,4 +60,50 @@ bool socket_is_local(const struct address *address)
         return address->ip[0] == 127 || (address->ip[0] == 169 && address->ip[1] == 254);
     return memcmp(address->ip, loopback6, 16) == 0 ||
            (address->ip[0] == 0xfe && (address->ip[1] & 0xc0) == 0x80);
+}
+
+// "name", "name:port": splits at the last colon. An address in brackets never comes here.
+static bool split(const char *text, char name[HOST_NAME_ROOM], uint16_t *port)
+{
+    const char *colon = strrchr(text, ':');
+    size_t size = colon ? (size_t)(colon - text) : strlen(text);
+    char *end = NULL;
+    unsigned long number = colon ? strtoul(colon + 1, &end, 10) : *port;
+    if (size == 0 || size >= HOST_NAME_ROOM || number > UINT16_MAX || (colon && (!colon[1] || *end)))
+        return false;
+    memcpy(name, text, size);
+    name[size] = '\0';
+    *port = (uint16_t)number;
+    return true;
+}
+
+bool socket_is_place(const char *text, uint16_t port)
+{
+    struct address address;
+    char name[HOST_NAME_ROOM];
+    return address_parse(text, port, &address) || split(text, name, &port);
+}
+
+bool socket_look_up(const char *text, uint16_t port, struct socket_lookup *ret)
+{
+    const struct addrinfo wanted = {.ai_socktype = SOCK_DGRAM, .ai_flags = AI_ADDRCONFIG};
+    struct addrinfo *found = NULL;
+    char name[HOST_NAME_ROOM];
+    *ret = (struct socket_lookup){0};
+    ret->count = address_parse(text, port, &ret->addresses[0]);
+    if (ret->count)
+        return true;
+    if (!split(text, name, &port)) {
+        ret->why = "is no place";
+        return false;
+    }
+    int error = getaddrinfo(name, NULL, &wanted, &found);
+    for (const struct addrinfo *item = found; item && ret->count < COUNT_OF(ret->addresses);
+         item = item->ai_next)
+        if (socket_to_address(item->ai_addr, &ret->addresses[ret->count]))
+            ret->addresses[ret->count++].port = port;
+    if (!error)
+        freeaddrinfo(found);
+    ret->why = error ? gai_strerror(error) : ret->count ? NULL : "has no address";
+    return ret->count > 0;
 }

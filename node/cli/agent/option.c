@@ -45,16 +45,16 @@ int option_labels(const struct command_line *line, struct arena *arena, struct l
 
 int option_check_host(const char *where, const char *text)
 {
-    if (lookup_is_place(text, 0))
+    if (socket_is_place(text, 0))
         return COMMAND_DONE;
     return print_usage("%s %s: write a name or an address, perhaps with a port, like 192.0.2.7:%d", where,
                        text, OPTION_PORT_DEFAULT);
 }
 
-int option_find_host(const char *where, const char *text, uint16_t port, struct lookup *ret_host)
+int option_find_host(const char *where, const char *text, uint16_t port, struct socket_lookup *ret_host)
 {
     int status = option_check_host(where, text);
-    if (status == COMMAND_DONE && !lookup_find(text, port, ret_host))
+    if (status == COMMAND_DONE && !socket_look_up(text, port, ret_host))
         status = print_failure("%s %s: %s", where, text, ret_host->why);
     return status;
 }

@@ -6,7 +6,7 @@
 
 #include "node/cli/command_line.h"
 #include "node/cli/output/typed_time.h"
-#include "node/io/lookup.h"
+#include "node/io/socket.h"
 #include "proto/authority.h"
 
 // The machine's name up to the first dot where it is fit to be one, else "node".
@@ -22,7 +22,7 @@ enum { OPTION_PORT_DEFAULT = 5289 };
 // Where a person says a machine is: a numeric address or a name, perhaps with a port; without one it is
 // `port`. What is said begins with `where`, the option or argument it was written at.
 int option_check_host(const char *where, const char *text);
-int option_find_host(const char *where, const char *text, uint16_t port, struct lookup *ret_host);
+int option_find_host(const char *where, const char *text, uint16_t port, struct socket_lookup *ret_host);
 
 // Each leaves its result as it was where the option is not given.
 int option_count(const struct command_line *line, const char *option, uint32_t most,

@@ -118,7 +118,7 @@ static int take_places(const struct command_line *line, struct token *token)
     const char *text;
     int status = COMMAND_DONE;
     for (size_t i = 0; status == COMMAND_DONE && (text = command_line_find_nth(line, "at", i)); i++) {
-        struct lookup host = {.count = 0};
+        struct socket_lookup host = {.count = 0};
         status = option_find_host("--at", text, token->addresses[0].port, &host);
         if (i == 0 && status == COMMAND_DONE)
             token->address_count = 0;
@@ -422,7 +422,7 @@ int commands_join(const struct command_line *line)
 
 // ---- rejoin: tells the agent where a node of its fleet is now, after all it knew of have moved ----
 
-static int rejoin(const struct command_line *line, struct client *client, const struct lookup *host)
+static int rejoin(const struct command_line *line, struct client *client, const struct socket_lookup *host)
 {
     char texts[LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_ROOM];
     const char *names[LIMIT_ADDRESS_COUNT_MAX];
@@ -445,7 +445,7 @@ static int rejoin(const struct command_line *line, struct client *client, const 
 int commands_rejoin(const struct command_line *line)
 {
     struct client client = {0};
-    struct lookup host;
+    struct socket_lookup host;
     int status = option_find_host("rejoin", command_line_argument(line, 0), OPTION_PORT_DEFAULT, &host);
     if (status == COMMAND_DONE)
         status = client_open(line, &client);

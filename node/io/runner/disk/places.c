@@ -7,8 +7,8 @@
 
 #include "node/io/clock.h"
 #include "node/io/listen.h"
-#include "node/io/lookup.h"
 #include "node/io/notice.h"
+#include "node/io/socket.h"
 
 struct found { // in order, so that a name server that turns its answers round moves nobody
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
@@ -24,8 +24,9 @@ static const struct {
 
 struct places {
     struct places_wish wish;
-    struct lookup last[KIND_COUNT][LIMIT_ADDRESS_COUNT_MAX]; // the thread's: what was known, why not now
-    pthread_mutex_t mutex;                                   // for all below
+    struct socket_lookup last[KIND_COUNT]
+                             [LIMIT_ADDRESS_COUNT_MAX]; // the thread's: what was known, why not now
+    pthread_mutex_t mutex;                              // for all below
     pthread_cond_t change;
     struct found found[KIND_COUNT], written[KIND_COUNT];
     bool is_first_over, is_closing, has_thread;
@@ -41,7 +42,7 @@ static int compare(const void *left, const void *right)
     return order ? order : a->ip_size != b->ip_size ? a->ip_size - b->ip_size : a->port - b->port;
 }
 
-static void add_all(struct found *found, const struct lookup *lookup)
+static void add_all(struct found *found, const struct socket_lookup *lookup)
 {
     for (size_t i = 0; i < lookup->count && found->count < COUNT_OF(found->addresses); i++)
         found->addresses[found->count++] = lookup->addresses[i];
@@ -55,9 +56,9 @@ static bool look_up(struct places *places, size_t kind, struct found *ret)
     bool is_whole = true;
     *ret = (struct found){0};
     for (size_t i = 0; i < count; i++) {
-        struct lookup lookup;
-        struct lookup *last = &places->last[kind][i];
-        bool is_known = lookup_find(texts[i], KINDS[kind].port, &lookup);
+        struct socket_lookup lookup;
+        struct socket_lookup *last = &places->last[kind][i];
+        bool is_known = socket_look_up(texts[i], KINDS[kind].port, &lookup);
         if (!is_known && !last->why)
             notice_say(EFFECT_WARNING, "%s %s: %s; asked again every few seconds", KINDS[kind].option,
                        texts[i], lookup.why);
