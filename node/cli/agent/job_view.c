@@ -81,27 +81,9 @@ void job_view_close(struct job_view *view)
     *view = (struct job_view){0};
 }
 
-int job_view_each(struct client *client, const struct trust *trust, job_view_visit *visit, void *context)
-{
-    struct control_reply reply;
-    int status = COMMAND_DONE;
-    client_send(client, &(struct control_request){.kind = CONTROL_JOBS});
-    while (client_next(client, CONTROL_REPLY_JOB, &reply)) {
-        struct job_view view;
-        if (status != COMMAND_DONE)
-            continue;
-        status = take(trust, &reply, &view);
-        if (status == COMMAND_DONE && view.row)
-            status = visit(context, &view);
-        job_view_close(&view);
-    }
-    int end = client_end(client);
-    return status != COMMAND_DONE ? status : end;
-}
-
-struct walk { // over some of the names that are asked for
+struct walk { // over some of the names that are asked for, or over all jobs
     const struct trust *trust;
-    const struct job_view_names *names;
+    const struct job_view_names *names; // NULL: all
     size_t next, end;
     job_view_visit *visit;
     void *context;
@@ -127,10 +109,10 @@ static int skip_to(struct walk *walk, const char *job)
 static int take_next(struct walk *walk, const struct control_reply *reply)
 {
     struct job_view view = {0};
-    int status = skip_to(walk, reply->is.job.job);
+    int status = walk->names ? skip_to(walk, reply->is.job.job) : COMMAND_DONE;
     if (status == COMMAND_DONE)
         status = take(walk->trust, reply, &view);
-    if (status == COMMAND_DONE)
+    if (status == COMMAND_DONE && (view.row || walk->names))
         status = walk->visit(walk->context, &view);
     job_view_close(&view);
     walk->next++;
@@ -153,6 +135,11 @@ static int ask_for(struct client *client, struct walk *walk)
     if (status == COMMAND_DONE)
         status = end;
     return status == COMMAND_DONE ? skip_to(walk, NULL) : status;
+}
+
+int job_view_each(struct client *client, const struct trust *trust, job_view_visit *visit, void *context)
+{
+    return ask_for(client, &(struct walk){.trust = trust, .visit = visit, .context = context});
 }
 
 int job_view_each_of(struct client *client, const struct trust *trust, const struct job_view_names *names,
