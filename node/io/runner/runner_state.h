@@ -4,6 +4,7 @@
 
 #include "node/io/gap.h"
 #include "node/io/runner/authorize/check.h"
+#include "node/io/runner/exec/environment.h"
 #include "node/io/runner/exec/journal.h"
 #include "node/io/runner/runner.h"
 #include "node/io/runner/sandbox/child.h"
@@ -108,6 +109,9 @@ void start_settle(struct runner *runner); // commands run, or do not: starters.h
 // one that said something.
 void start_tell(struct runner *runner, struct processes_run *run);
 void start_ended(struct runner *runner, struct processes_run *run); // journal and network process
+
+// start_cause.c - the whole environment of a start that passed the checks; the caller's to deinit
+void start_cause_describe(const struct check *check, struct environment *environment);
 
 // A mark was written: sync it soon.
 void runner_sync_soon(struct runner *runner);

@@ -7,7 +7,6 @@
 #include "node/io/notice.h"
 #include "node/io/runner/exec/spawn.h"
 #include "node/io/runner/runner_state.h"
-#include "node/io/runner/start_cause.h"
 
 static struct bytes input_of(const struct check *check)
 {

@@ -24,9 +24,9 @@ static const struct {
 
 struct places {
     struct places_wish wish;
-    struct socket_lookup last[KIND_COUNT]
-                             [LIMIT_ADDRESS_COUNT_MAX]; // the thread's: what was known, why not now
-    pthread_mutex_t mutex;                              // for all below
+    // The thread's: what was known, why not now.
+    struct socket_lookup last[KIND_COUNT][LIMIT_ADDRESS_COUNT_MAX];
+    pthread_mutex_t mutex; // for all below
     pthread_cond_t change;
     struct found found[KIND_COUNT], written[KIND_COUNT];
     bool is_first_over, is_closing, has_thread;
