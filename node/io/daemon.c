@@ -25,9 +25,7 @@
 #include "node/io/runner/sandbox/confine.h"
 #include "node/io/runner_peer.h"
 #include "node/io/store/store.h"
-#include "node/io/tcp.h"
 #include "node/io/timer.h"
-#include "node/io/udp.h"
 
 enum {
     STORE_TURN_COUNT = 64,                 // answers of the store taken in one turn of the loop

@@ -7,7 +7,6 @@
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/instant.h"
-#include "node/core/calendar/text/explain.h"
 #include "node/core/calendar/text/phrase.h"
 #include "node/core/calendar/text/trigger_text.h"
 

@@ -25,9 +25,9 @@ struct trust {
 int trust_open(const struct command_line *line, struct client *client, struct trust *ret_trust) WARN_UNUSED;
 void trust_close(struct trust *trust); // safe on a zeroed one
 
-// Which fleet and node live in the agent's directory. 0 or -errno; the second: a command_status, said on
-// stderr.
+// Which fleet and node live in the agent's directory. 0 or -errno.
 int trust_read_pin(const char *directory, struct pin *ret_pin) WARN_UNUSED;
+// The same with a command_status, said on stderr.
 int trust_load_pin(const char *directory, struct pin *ret_pin) WARN_UNUSED;
 
 struct trust_definition {

@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/cli/agent/keystore.h"
 #include "node/cli/agent/option.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/agent/trust.h"

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/cli/agent/keystore.h"
 #include "node/cli/agent/option.h"
 #include "node/cli/agent/passphrase.h"
 #include "node/cli/agent/place.h"

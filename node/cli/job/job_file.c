@@ -1,6 +1,5 @@
 #include "node/cli/job/job_file.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <yaml.h>

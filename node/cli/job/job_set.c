@@ -1,7 +1,5 @@
 #include "node/cli/job/job_set.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -7,7 +7,6 @@
 
 #include "node/cli/nearest.h"
 #include "node/core/calendar/duration.h"
-#include "node/core/calendar/trigger_error.h"
 
 bool job_value_is(const struct job_value *reader, const struct job_file_node *node, enum job_file_kind kind,
                   const char *what)

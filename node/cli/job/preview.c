@@ -5,10 +5,8 @@
 #include <string.h>
 
 #include "crdt/stamp.h"
-#include "node/core/calendar/due.h"
 #include "node/core/calendar/instant.h"
 #include "node/core/calendar/shorthand.h"
-#include "node/core/calendar/trigger_error.h"
 #include "node/io/clock.h"
 
 enum {

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/core/calendar/zone.h"
 #include "node/core/calendar/zone_link.h"
 #include "node/io/zone_source.h"
 

@@ -1,7 +1,6 @@
 #include "node/cli/output/local_time.h"
 
 #include "node/core/calendar/calendar.h"
-#include "node/core/calendar/zone.h"
 
 struct wall {
     struct calendar_date date;

@@ -8,9 +8,6 @@
 #include "node/core/calendar/calendar.h"
 #include "node/core/calendar/duration.h"
 #include "node/core/calendar/instant.h"
-#include "node/core/calendar/text/dst_note.h"
-#include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/zone.h"
 #include "proto/limits.h"
 
 // "2:30", "02:30" or "02:30:15".

@@ -19,7 +19,6 @@
 //   after   KATYDID_UPSTREAM_JOB, _OUTCOME, _RUNS and _DUE: what it comes after. Of several ends one word
 //           each, in the order in which the trigger names the jobs; a run or due time there is not: `-`
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "crdt/stamp.h"

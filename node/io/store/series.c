@@ -1,7 +1,6 @@
 #include "node/io/store/series.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "node/core/ledger/known.h"
 

@@ -39,8 +39,8 @@ struct pace_after {
 };
 
 struct pace {
-    struct pace_interval
-        *intervals; // owned, in no order; one a trigger that operators signed: that bounds them
+    // Owned, in no order; one a trigger that operators signed: they are the bound.
+    struct pace_interval *intervals;
     size_t interval_count, interval_capacity;
     struct pace_after *afters; // owned; NULL until the first
     size_t after_count, next_after;
