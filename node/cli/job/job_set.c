@@ -26,10 +26,11 @@ static int compare_named(const struct tree_node *node, const void *name)
     return strcmp(((const struct named *)(const void *)node)->name, name);
 }
 
-static void add_name(struct job_set *set, const char *name)
+// False: it is there already.
+static bool add_name(struct job_set *set, const char *name)
 {
     if (tree_find(&set->names, name))
-        return;
+        return false;
     size_t size = strlen(name) + 1;
     struct named *named =
         arena_take(&set->arena, 1, sizeof *named + size); // whose ceiling the file has lifted
@@ -37,6 +38,7 @@ static void add_name(struct job_set *set, const char *name)
     memcpy(named->name, name, size);
     set->names.compare = compare_named;
     tree_add(&set->names, &named->by_name, named->name);
+    return true;
 }
 
 bool job_set_has_namespace(const struct job_set *set, const char *namespace_name)
@@ -73,13 +75,13 @@ static bool add_job(struct job_set *set, const struct job_file_entry *entry, con
     if (!read_name(entry, namespace_name, &job.definition, error))
         return false;
     name_join_job(job.definition.namespace_name, job.definition.name, name);
-    if (tree_find(&set->names, name))
+    if (!add_name(set, name))
         return job_file_refuse(error, entry->place, "job %s is defined twice", name);
     if (!job_schema_read(entry->value, context, &set->arena, &job, error))
         return false;
     *APPEND(set->jobs, set->job_count, set->job_capacity) = job;
-    add_name(set, name);
-    add_name(set, job.definition.namespace_name);
+    if (strcmp(job.definition.namespace_name, namespace_name) != 0)
+        add_name(set, job.definition.namespace_name);
     return true;
 }
 
