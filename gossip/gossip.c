@@ -385,7 +385,7 @@ void gossip_set_table(struct gossip *gossip, const struct packet_fingerprint *ta
     if (packet_fingerprint_equal(&gossip->summary.table, table))
         return;
     gossip->summary.table = *table;
-    gossip->mismatch.is_shared = false;
+    gossip->mismatch.holder = (struct node_id){0};
     gossip->mismatch.changed_ms = gossip->now_ms;
 }
 
@@ -506,12 +506,13 @@ bool gossip_was_equal(const struct gossip *gossip, enum gossip_what what)
 
 bool gossip_is_shared(const struct gossip *gossip)
 {
-    return gossip->mismatch.is_shared;
+    const struct members_node *holder = gossip_find(gossip, &gossip->mismatch.holder);
+    return holder && holder->state != MEMBERS_LEFT;
 }
 
 void gossip_share(struct gossip *gossip)
 {
-    if (!gossip->mismatch.is_shared)
+    if (!gossip_is_shared(gossip))
         mismatch_restart(&gossip->mismatch);
 }
 

@@ -154,7 +154,7 @@ uint64_t gossip_vouch_ms(const struct gossip *gossip, const struct members_node 
 bool gossip_is_settled(const struct gossip *gossip);
 // Since the start, or the last gap, somebody had the same of this.
 bool gossip_was_equal(const struct gossip *gossip, enum gossip_what what);
-// Somebody has the table as it is here now.
+// Somebody who has not left has the table as it is here now.
 bool gossip_is_shared(const struct gossip *gossip);
 void gossip_share(struct gossip *gossip); // else a difference is repaired as soon as it is found
 // Not heard yet, and asked in vain for less long than at a start: it may answer at any moment.

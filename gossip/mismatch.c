@@ -23,14 +23,14 @@ static bool is_different(enum gossip_what what, const struct packet_summary *our
     return false;
 }
 
-static void mismatch_equal(struct gossip *gossip, enum gossip_what what)
+static void mismatch_equal(struct gossip *gossip, const struct node_id *peer, enum gossip_what what)
 {
     struct mismatch *mismatch = &gossip->mismatch;
     mismatch->kinds[what].was_equal = true;
     mismatch->kinds[what].backoff_ms = 0;
     // An ack tells that it was equal when the ping left.
     if (what == GOSSIP_TABLE && gossip->now_ms >= mismatch->changed_ms + GOSSIP_ROUND_MS)
-        mismatch->is_shared = true;
+        mismatch->holder = *peer;
 }
 
 static void mismatch_report(struct gossip *gossip, const struct node_id *peer, enum gossip_what what)
@@ -73,7 +73,7 @@ void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const s
     bool any = false, lasted = false;
     for (enum gossip_what what = 0; what < GOSSIP_WHAT_COUNT; what++) {
         if (!theirs || !is_different(what, &ours, theirs)) {
-            mismatch_equal(gossip, what);
+            mismatch_equal(gossip, peer, what);
             continue;
         }
         any = true;

@@ -24,9 +24,9 @@ struct mismatch {
         uint64_t asked_ms;   // the last report; 0: none
         uint64_t backoff_ms; // 0: none yet
     } kinds[GOSSIP_WHAT_COUNT];
-    bool is_shared;      // somebody has our table
-    uint64_t changed_ms; // when that was changed last
-    struct node_id peer; // to be looked at again
+    struct node_id holder; // who was last seen to have our table; zero: nobody
+    uint64_t changed_ms;   // when that was changed last
+    struct node_id peer;   // to be looked at again
     bool has_peer;
     uint64_t first_ms; // when it was found to differ
     uint64_t look_ms;  // when to look again

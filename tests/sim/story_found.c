@@ -464,6 +464,25 @@ static void all_fall_asleep(struct sim *sim, void *thing, uint64_t number)
         sim_node_sleep(sim->nodes[i]);
 }
 
+// Seed 1250005770. The second one went without a word, for the first had had the same table.
+static void the_last_to_leave_with_a_change_says_so(void **state)
+{
+    (void)state;
+    const struct control_request request = {.kind = CONTROL_LEAVE};
+    struct sim *sim = story_begin(1, 3, "2026-09-22 10:00:00");
+    sim_run(sim, SECONDS(20));
+    story_cut(sim, 3, 4);
+    story_define(sim->nodes[0], &(struct sim_job){.name = "pulse", .every_ms = HOURS(5)});
+    for (size_t i = 0; i < 2; i++) {
+        sim_run(sim, SECONDS(20));
+        struct sim_answer *answer = sim_person_ask(sim, sim->nodes[i], &request);
+        assert_true(answer->is_done);
+        assert_int_equal(strstr(answer->text, "may have reached nobody") != NULL, i == 1);
+        sim_answer_free(answer);
+    }
+    story_end(sim);
+}
+
 // Seeds 7000024, 8200030. The person has given up waiting when it goes, and a life must not miss it then.
 static void who_sleeps_while_it_leaves_is_no_member_when_it_has_woken(void **state)
 {
@@ -506,6 +525,7 @@ int main(void)
         cmocka_unit_test(who_loses_power_while_it_leaves_is_back_like_anybody),
         cmocka_unit_test(what_waits_is_seen_to_when_a_new_schedule_comes_as_a_run_ends),
         cmocka_unit_test(what_is_too_late_by_the_time_a_machine_has_woken_is_missed_not_denied),
+        cmocka_unit_test(the_last_to_leave_with_a_change_says_so),
         cmocka_unit_test(who_sleeps_while_it_leaves_is_no_member_when_it_has_woken),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
