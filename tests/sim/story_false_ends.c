@@ -2,6 +2,8 @@
 #include "tests/sim/story.h"
 
 #include "node/core/effect.h"
+#include "node/core/self/clock.h"
+#include "node/core/state.h"
 #include "node/io/store/writer.h"
 #include "proto/bytes.h"
 #include "proto/definition.h"
@@ -177,6 +179,42 @@ static void a_false_time_undone_by_another_one_leaves_nothing_decided(void **sta
     each_due_time_has_an_outcome(sim);
 }
 
+static bool trusts_clock_after_boot(struct sim_node *node, int64_t step_ms)
+{
+    sim_node_power_cut(node);
+    sim_node_set_time_source(node, false);
+    sim_node_step_clock(node, step_ms);
+    sim_node_switch_on(node);
+    sim_run(node->sim, SECONDS(20));
+    return clock_is_trusted(&node->core->self);
+}
+
+// Seed 1250006740. It trusted its clock, and the only other node undid an hour that had been.
+static void a_disk_without_jobs_speaks_against_a_clock_too(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(1, 1, "2026-09-22 12:00:00");
+    sim_run(sim, MINUTES(1));
+    assert_false(trusts_clock_after_boot(sim->nodes[0], -(int64_t)HOURS(1)));
+    assert_false(trusts_clock_after_boot(sim->nodes[0], 0));
+    assert_true(trusts_clock_after_boot(sim->nodes[0], HOURS(1)));
+    story_end(sim);
+}
+
+static void but_not_with_a_time_that_was_found_false(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim_node *node = sim->nodes[0];
+    sim_node_step_clock(node, HOURS(7)); // far enough to be stored
+    sim_node_set_time_source(node, true);
+    sim_run(sim, MINUTES(1));
+    sim_node_step_clock(node, -(int64_t)HOURS(2));
+    sim_run(sim, MINUTES(15));
+    assert_true(trusts_clock_after_boot(node, 0));
+    story_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -186,6 +224,8 @@ int main(void)
         cmocka_unit_test(who_comes_with_a_clock_behind_skips_nothing_of_before),
         cmocka_unit_test(a_claim_closed_in_a_false_time_hides_no_due_time_before_it),
         cmocka_unit_test(a_false_time_undone_by_another_one_leaves_nothing_decided),
+        cmocka_unit_test(a_disk_without_jobs_speaks_against_a_clock_too),
+        cmocka_unit_test(but_not_with_a_time_that_was_found_false),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

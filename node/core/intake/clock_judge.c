@@ -135,7 +135,8 @@ static void grow_old(struct intake *intake)
     clock->old_ms =
         is_sure ? intake->self->wall_ms : MIN_OF(intake->self->wall_ms, clock->old_ms + passed_ms);
     clock->aged_ms = intake->self->now_ms;
-    if (llabs(clock->old_ms - clock->old_stored_ms) >= CLOCK_OLD_MS)
+    bool was_false = clock_is_sure(intake->self) && clock->old_stored_ms > clock->old_ms + CLOCK_BACK_MS;
+    if (was_false || llabs(clock->old_ms - clock->old_stored_ms) >= CLOCK_OLD_MS)
         (void)clock_store(intake->self, CLOCK_OLD_KEY, clock->old_stored_ms = clock->old_ms);
 }
 
@@ -275,6 +276,7 @@ void clock_tick(struct intake *intake)
 void clock_begin(struct intake *intake)
 {
     struct clock *clock = &intake->self->clock;
+    clock->certain_ms = MAX_OF(clock->old_stored_ms - CLOCK_BACK_MS, 0); // a disk may have no job
     for (size_t i = 0; i < intake->jobs->count; i++) {
         struct job *job = intake->jobs->items[i];
         for (size_t k = 0; k < job->slot_count; k++) {
