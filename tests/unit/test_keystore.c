@@ -2,12 +2,16 @@
 #include "node/cli/agent/keystore.h"
 #include "node/cli/agent/passphrase.h"
 
+#include <errno.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -89,6 +93,23 @@ static void a_key_is_never_overwritten(void **state)
     assert_int_equal(keystore_load(place->key_path, &back), COMMAND_DONE);
     assert_memory_equal(back.seed, key.seed, sizeof key.seed);
     assert_int_equal(keystore_create(place->directory), COMMAND_FAILED);
+}
+
+static void a_key_that_does_not_fit_the_disk_is_not_saved(void **state)
+{
+    struct place *place = *state;
+    struct keystore_key key = new_key();
+    pid_t pid = fork();
+    int status;
+    if (pid == 0) {
+        signal(SIGXFSZ, SIG_IGN);
+        setrlimit(RLIMIT_FSIZE, &(struct rlimit){10, 10});
+        errno = 0;
+        _exit(keystore_save(place->key_path, &key, NULL));
+    }
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    assert_true(WIFEXITED(status) && WEXITSTATUS(status) == COMMAND_FAILED);
+    assert_int_not_equal(access(place->key_path, F_OK), 0);
 }
 
 static void files_that_others_may_read_are_refused(void **state)
@@ -197,6 +218,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_key_comes_back_as_it_was_saved, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_key_is_never_overwritten, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_key_that_does_not_fit_the_disk_is_not_saved, set_up, tear_down),
         cmocka_unit_test_setup_teardown(files_that_others_may_read_are_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_directory_that_others_may_enter_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(folders_are_made_for_the_owner_alone, set_up, tear_down),

@@ -118,6 +118,7 @@ static int write_file(const char *path, const char *text, bool may_replace)
     char *fresh = print_new("%s.%ld", path, (long)getpid());
     int file = open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
     size_t size = strlen(text);
+    errno = file < 0 ? errno : ENOSPC; // a write that comes short sets none
     int error = file < 0 || write(file, text, size) != (ssize_t)size || fsync(file) ? -errno : 0;
     if (file >= 0)
         close(file);
