@@ -7,6 +7,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/schedule/misfire.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
 #include "node/core/state.h"
@@ -269,6 +270,7 @@ void sim_check_asked(struct sim *sim, struct sim_node *node, const struct frame 
     const struct sim_version *version = sim_jobs_version_of(sim, &start->definition);
     char due[32];
     sim->check->asked_count++;
+    node->asked_ms = sim_node_wall_ms(node);
     sim_trace_u64(sim, (uint64_t)start->due_ms);
     if (!sim_rule(sim, SIM_RULE_SIGNED, version != NULL)) {
         sim_fail(sim, "%s asks for a job nobody signed", node->identity->name);
@@ -315,6 +317,15 @@ static bool is_edited(const struct sim_node *node, const struct frame *denied,
             !is_in_force(table_find_job(&node->runner.floors, "main", name), definition));
 }
 
+// It was asked for within its window, which closed before the runner looked.
+static bool has_just_closed(const struct sim_node *node, const struct frame *denied)
+{
+    const struct run *run = node->core ? runs_find(&node->core->runs, &denied->run) : NULL;
+    const struct job *job = run ? jobs_find(&node->core->jobs, run->job) : NULL;
+    int64_t latest_ms = job ? misfire_latest_ms(&node->core->schedule, job, &run->key) : INT64_MAX;
+    return denied->rule == 4 && node->asked_ms <= latest_ms && latest_ms < sim_node_wall_ms(node);
+}
+
 void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame *denied)
 {
     const struct sim_version *version = sim_jobs_version_of(sim, &denied->start.definition);
@@ -328,7 +339,8 @@ void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame
         sim->check->is_time_unknown && (denied->rule == 5 || denied->start.clock_offset_ms ||
                                         denied->start.due_ms > sim_wall_ms(sim) + CLOCK_AHEAD_MS);
     bool is_of_substance = denied->rule != 0 && node->clock_set_ms < sim->now_ms && !node->has_forgotten &&
-                           !is_unborn && !is_astray(node) && !is_edited(node, denied, version);
+                           !is_unborn && !is_astray(node) && !is_edited(node, denied, version) &&
+                           !has_just_closed(node, denied);
     sim->check->denied_count += is_of_substance;
     if (!sim_rule(sim, SIM_RULE_DENIED, !is_of_substance || sim->check->allows_denials))
         sim_fail(sim, "the runner of %s denies %s, due %s, attempt %u, by rule %u: %s", node->identity->name,

@@ -50,6 +50,7 @@ struct sim_node {
     uint64_t stopped_ms;
     uint64_t gap_ms;       // what the next event tells
     uint64_t gap_end_ms;   // true time of the end of the last gap that counts
+    int64_t asked_ms;      // wall: when it last asked its runner for a start
     uint64_t clock_set_ms; // true time until which the runner may judge what was asked for by another time
     bool has_forgotten;    // its disk broke, or was too full for a definition: the runner knows of more
     bool has_left;         // the core said EFFECT_EXIT

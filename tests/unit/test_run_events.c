@@ -89,6 +89,17 @@ static void a_denial_is_a_result_with_its_reason(void **state)
     assert_int_equal(result()->exit_code, -1);
 }
 
+// Seed 1250009042.
+static void a_start_whose_window_closes_on_its_way_is_missed(void **state)
+{
+    (void)state;
+    struct run *run = start(support_definition("backup"));
+    support_room_pass(room, MINUTE_MS + 1);
+    tell(run, (struct frame){.kind = FRAME_DENIED, .rule = 4, .reason = "beyond its window"});
+    assert_int_equal(room->ledger.writer.result_count, 0);
+    assert_int_equal(job->known.items[0].status, LEDGER_MISSED);
+}
+
 static void a_runner_that_waits_is_told_to_go_on_and_asked_again(void **state)
 {
     (void)state;
@@ -244,6 +255,7 @@ int main(void)
         SUPPORT_ROOM_TEST(a_result_waits_for_the_last_word),
         SUPPORT_ROOM_TEST(what_was_cancelled_is_no_failure),
         SUPPORT_ROOM_TEST(a_denial_is_a_result_with_its_reason),
+        SUPPORT_ROOM_TEST(a_start_whose_window_closes_on_its_way_is_missed),
         SUPPORT_ROOM_TEST(a_runner_that_waits_is_told_to_go_on_and_asked_again),
         SUPPORT_ROOM_TEST(a_start_that_nobody_answered_is_not_repeated_of_a_paused_job),
         SUPPORT_ROOM_TEST(whoever_took_the_job_hears_that_its_run_never_began),

@@ -196,8 +196,7 @@ static void denied(struct schedule *schedule, struct run *run, const struct fram
         return;
     struct job *job = jobs_find(schedule->jobs, run->job);
     bool is_edited = job && job->row && !hash_equal(&frame->start.definition, &job->definition_id);
-    bool is_expired =
-        frame->rule == RUNS_RULE_DUE && job && start_time_is_over(schedule->jobs, job, &run->key);
+    bool is_expired = frame->rule == RUNS_RULE_DUE && job && is_too_late(schedule, job, run);
     // Stale, it waits for RESUME, or an edit crossed it: START again.
     if (frame->rule == 0 || is_edited || is_expired) {
         schedule->runs->needs_resume |= frame->rule == 0;
