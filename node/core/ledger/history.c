@@ -1,10 +1,7 @@
 #include "node/core/ledger/history.h"
 
 #include "node/core/event.h"
-#include "node/core/ledger/known.h"
 #include "node/core/ledger/row.h"
-#include "proto/ids.h"
-#include "proto/ledger.h"
 #include "proto/sorted.h"
 
 #include <stdlib.h>

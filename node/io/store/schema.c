@@ -2,6 +2,10 @@
 
 #include <stdio.h>
 
+#include "proto/ledger.h"
+
+static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9, "an index and queries name statuses by their numbers");
+
 static const char *const steps[] = {
     "CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;"
 
