@@ -193,12 +193,17 @@ static bool trusts_clock_after_boot(struct sim_node *node, int64_t step_ms)
 static void a_disk_without_jobs_speaks_against_a_clock_too(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(1, 1, "2026-09-22 12:00:00");
-    sim_run(sim, MINUTES(1));
-    assert_false(trusts_clock_after_boot(sim->nodes[0], -(int64_t)HOURS(1)));
-    assert_false(trusts_clock_after_boot(sim->nodes[0], 0));
-    assert_true(trusts_clock_after_boot(sim->nodes[0], HOURS(1)));
-    story_end(sim);
+    for (int64_t back_ms = (int64_t)HOURS(1); back_ms <= (int64_t)HOURS(7); back_ms *= 7) {
+        struct sim *sim = story_begin(1, 1, "2026-09-22 12:00:00");
+        struct sim_node *node = sim->nodes[0];
+        sim_run(sim, MINUTES(1));
+        assert_false(trusts_clock_after_boot(node, -back_ms));
+        assert_false(trusts_clock_after_boot(node, 0));
+        sim_run(sim, MINUTES(40)); // it gets no better by going on
+        assert_false(clock_is_trusted(&node->core->self));
+        assert_true(trusts_clock_after_boot(node, back_ms));
+        story_end(sim);
+    }
 }
 
 static void but_not_with_a_time_that_was_found_false(void **state)

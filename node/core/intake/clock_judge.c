@@ -276,7 +276,8 @@ void clock_tick(struct intake *intake)
 void clock_begin(struct intake *intake)
 {
     struct clock *clock = &intake->self->clock;
-    clock->certain_ms = MAX_OF(clock->old_stored_ms - CLOCK_BACK_MS, 0); // a disk may have no job
+    clock->written_ms = clock->old_stored_ms; // a disk may have no job
+    clock->certain_ms = MAX_OF(clock->old_stored_ms - CLOCK_BACK_MS, 0);
     for (size_t i = 0; i < intake->jobs->count; i++) {
         struct job *job = intake->jobs->items[i];
         for (size_t k = 0; k < job->slot_count; k++) {
