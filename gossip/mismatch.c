@@ -29,7 +29,8 @@ static void mismatch_equal(struct gossip *gossip, const struct node_id *peer, en
     mismatch->kinds[what].was_equal = true;
     mismatch->kinds[what].backoff_ms = 0;
     // An ack tells that it was equal when the ping left.
-    if (what == GOSSIP_TABLE && gossip->now_ms >= mismatch->changed_ms + GOSSIP_ROUND_MS)
+    if (what == GOSSIP_TABLE && gossip->now_ms >= mismatch->changed_ms + GOSSIP_ROUND_MS &&
+        !gossip_is_shared(gossip))
         mismatch->holder = *peer;
 }
 
@@ -111,5 +112,5 @@ uint64_t mismatch_deadline_ms(const struct mismatch *mismatch)
 
 void mismatch_restart(struct mismatch *mismatch)
 {
-    *mismatch = (struct mismatch){0};
+    *mismatch = (struct mismatch){.changed_ms = mismatch->changed_ms};
 }
