@@ -28,15 +28,17 @@ void peers_init(struct net *net, const uint8_t secret[32])
     peers->found_ms = UINT64_MAX;
 }
 
-// The time is mixed in: a machine that is woken twice from one image of its memory draws the same chance.
+// A machine that is woken twice from one image of its memory would draw the same sessions and nonces twice:
+// chance goes on from a seed with the time in it.
 void peers_renew(struct net *net)
 {
     struct datagram_session session;
     uint8_t seed[32 + 8];
     random_fill(&net->self->random, seed, 32);
     bytes_store((uint64_t)net->self->clock.shown_ms, seed + 32, 8);
-    const struct hash drawn = hash_tagged("katydid/1 session", bytes_of(seed, sizeof seed));
-    memcpy(&session, drawn.b, sizeof session);
+    const struct hash drawn = hash_tagged("katydid/1 woken", bytes_of(seed, sizeof seed));
+    random_init(&net->self->random, drawn.b);
+    random_fill(&net->self->random, &session, sizeof session);
     datagram_local_renew(&net->peers.local, &session);
 }
 
