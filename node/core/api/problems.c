@@ -163,11 +163,11 @@ static void find_ending(const struct api *api, const struct authority_log_operat
 static void find_terms(const struct api *api, struct found *found)
 {
     const struct authority_log *log = &api->self->authority;
-    for (size_t i = 0; i < log->operator_count; i++) {
+    for (size_t i = 0; clock_is_sure(api->self) && i < log->operator_count; i++) {
         const struct authority_log_operator *operator_ = &log->operators[i];
         if (operator_->is_revoked)
             continue;
-        if (clock_is_sure(api->self) && permission_is_postdated(log, &operator_->id, api->self->wall_ms))
+        if (permission_is_postdated(log, &operator_->id, api->self->wall_ms))
             add_problem(found,
                         "the term of operator %.63s was granted under a clock far ahead and does not hold: "
                         "`katydid key grant %.63s --expires TIME`",

@@ -12,7 +12,7 @@ struct api;
 
 enum {
     PROBLEMS_COUNT_MAX = 16, // of more the last place says how many
-    PROBLEMS_TEXT_ROOM = 384,
+    PROBLEMS_TEXT_ROOM = 512,
 };
 
 struct problems {
