@@ -581,18 +581,16 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     if (core->self.clock.has_ended)
         return;
     *ret_now_ms = MIN_OF(fleet_deadline_ms(core), discovery_deadline_ms(&core->net));
-    if (core->self.is_ready)
-        *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(core->housekeeping_ms, runs_deadline_ms(&core->runs)));
-    if (core->house.left_count || core->self.table.pruning)
-        *ret_now_ms = core->self.now_ms;
-    if (core->self.is_ready)
-        *ret_now_ms = MIN_OF(*ret_now_ms, causes_deadline_ms(&core->causes));
-    if (core->self.is_ready && ends_has_news(&core->causes))
+    if (!core->self.is_ready) // nothing of the following is looked after yet
+        return;
+    if (core->house.left_count || core->self.table.pruning || ends_has_news(&core->causes))
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);
+    *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(core->housekeeping_ms, runs_deadline_ms(&core->runs)));
+    *ret_now_ms = MIN_OF(*ret_now_ms, causes_deadline_ms(&core->causes));
     *ret_now_ms = MIN_OF(*ret_now_ms, coalesce_deadline_ms(&core->runs));
     for (size_t i = 0; i < core->answers.count; i++)
         if (core->answers.items[i]->poll_ms)
             *ret_now_ms = MIN_OF(*ret_now_ms, core->answers.items[i]->poll_ms);
-    bool is_any = core->self.is_ready && heap_first(&core->jobs.due, &first);
-    *ret_wall_ms = is_any ? first.due_ms - core->self.clock.correction_ms : INT64_MAX;
+    if (heap_first(&core->jobs.due, &first))
+        *ret_wall_ms = first.due_ms - core->self.clock.correction_ms;
 }
