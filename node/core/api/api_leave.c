@@ -65,7 +65,7 @@ void api_drain_more(struct api *api, struct answer *answer)
         return;
     }
     coalesce_write_all(api->runs);
-    if (may_move(api) || api->runs->count || api->runs->end_count) {
+    if (api->runs->count || api->runs->end_count || may_move(api)) {
         answer->poll_ms = api->self->now_ms + ANSWER_DRAIN_POLL_MS;
         return;
     }

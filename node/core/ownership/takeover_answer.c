@@ -380,7 +380,7 @@ static struct takeover_answer *find_query(struct takeovers *takeovers, uint64_t 
 }
 
 // The job that was looked up first is never left out, or nobody could ever take it. It has room beyond what
-// the others may fill.
+// the others may fill; what is beyond that too is not told, and its due times may run once more.
 static bool has_room(struct takeover_answer *answer, const struct takeover_query *query, size_t size)
 {
     bool is_first = query->item == answer->queries[0].item;
