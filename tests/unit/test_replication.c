@@ -60,7 +60,21 @@ static void a_keeper_that_does_not_answer_is_told_again(void **state)
     assert_true(replication_waits(&room->ledger));
     acknowledge(&second, &record);
     assert_false(replication_waits(&room->ledger));
+    room->self.settled_ticket = room->self.outbox.ticket;
+    replication_settled(&room->ledger);
     assert_int_equal(room->ledger.replication.count, 0);
+}
+
+// Seed 1270006832. The keeper that had it died, and who took the job next made that attempt again.
+static void what_this_disk_did_not_keep_is_handed_over_though_others_have_it(void **state)
+{
+    (void)state;
+    const struct node_id first = support_room_meet(room, OTHER, NULL);
+    (void)any_job();
+    write_record(&record);
+    acknowledge(&first, &record);
+    replication_hand_over(&room->ledger, &first);
+    assert_int_equal(count_told(&first), 2);
 }
 
 static void nobody_waits_for_a_keeper_that_is_gone(void **state)
@@ -174,6 +188,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_ROOM_TEST(a_keeper_that_does_not_answer_is_told_again),
+        SUPPORT_ROOM_TEST(what_this_disk_did_not_keep_is_handed_over_though_others_have_it),
         SUPPORT_ROOM_TEST(nobody_waits_for_a_keeper_that_is_gone),
         SUPPORT_ROOM_TEST(who_comes_before_it_is_durable_here_is_told),
         SUPPORT_ROOM_TEST(a_link_that_breaks_loses_nothing),

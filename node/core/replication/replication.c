@@ -218,7 +218,7 @@ bool replication_acknowledged(struct ledger *ledger, const struct node_id *from,
             for (size_t h = item->holder_count; h-- > 0;)
                 if (node_id_equal(&item->holders[h], from))
                     item->holders[h] = item->holders[--item->holder_count];
-            if (!item->holder_count)
+            if (!item->holder_count && item->ticket <= ledger->self->settled_ticket)
                 remove_item(&ledger->replication, k);
         }
     return true;

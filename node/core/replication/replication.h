@@ -1,10 +1,9 @@
 // replication.h - the ledger on other nodes: each new record is offered to its keepers until they have it.
 //
 // A record signed here goes at once to the nodes that keep the jobs it speaks of. It waits in memory
-// until each has said that it is durable there; where nobody else is there, until it is durable here, which a
-// broken disk never says: then whoever comes is told. What was written before a node came to keep a job, or
-// what a node lost or missed, is in anti_entropy.h. Records of others come in through
-// intake/ledger_receive.h.
+// until each has said that it is durable there, and until it is durable here, which a broken disk never says:
+// then whoever comes is told. What was written before a node came to keep a job, or what a node lost or
+// missed, is in anti_entropy.h. Records of others come in through intake/ledger_receive.h.
 #ifndef NODE_CORE_REPLICATION_REPLICATION_H
 #define NODE_CORE_REPLICATION_REPLICATION_H
 
