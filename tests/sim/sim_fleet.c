@@ -80,6 +80,34 @@ static void sign_node(struct sim_fleet *fleet, size_t index)
     sign(fleet, &identity->signer, ENVELOPE_KEYS, &body);
 }
 
+void sim_fleet_sign_joining(const struct sim_fleet *fleet, size_t node, int64_t at_ms,
+                            struct sim_record out[2])
+{
+    const struct envelope_signer first = support_signer(&fleet->id, SIM_FLEET_FIRST_SEED);
+    const struct public_key key = support_signer(&fleet->id, (uint8_t)(SIM_FLEET_FIRST_SEED + node)).key;
+    struct label labels[] = {{"all", "yes"}, {"number", ""}};
+    snprintf(labels[1].value, sizeof labels[1].value, "%zu", node + 1);
+    const struct invite invite = {.token_key = key,
+                                  .redeemer = node_id_of(&first.key),
+                                  .labels = {labels, COUNT_OF(labels)},
+                                  .uses = 1,
+                                  .expires_ms = at_ms + 3600 * 1000,
+                                  .name_pattern = "*",
+                                  .authority_number = 1};
+    struct admission admission = {.node_key = key, .weight = 100, .at_ms = at_ms};
+    struct buffer body = {0};
+    out[0] = out[1] = (struct sim_record){0};
+    invite_encode(&invite, &body);
+    out[0].id = envelope_sign(&fleet->operator_, ENVELOPE_INVITE, buffer_view(&body), &out[0].envelope);
+    admission.invite = out[0].id.hash;
+    snprintf(admission.name, sizeof admission.name, "n%zu", node + 1);
+    memset(admission.salt, (int)(node + 1), sizeof admission.salt);
+    buffer_clear(&body);
+    admission_encode(&admission, &body);
+    out[1].id = envelope_sign(&first, ENVELOPE_ADMISSION, buffer_view(&body), &out[1].envelope);
+    buffer_deinit(&body);
+}
+
 struct sim_fleet *sim_fleet_new(size_t node_count)
 {
     assert(node_count >= 1 && node_count <= 200);

@@ -41,6 +41,10 @@ enum {
 
 // One of the records of a node.
 const struct sim_record *sim_fleet_record_of(const struct sim_fleet *fleet, size_t node, size_t which);
+// Who comes by a token has a date of joining: an invite and the admission by the first node, to be put in
+// this order. They change nothing else of the node.
+void sim_fleet_sign_joining(const struct sim_fleet *fleet, size_t node, int64_t at_ms,
+                            struct sim_record out[2]);
 // Nodes from this one on are not of the fleet yet: nobody has their records but they themselves, and who
 // joins after them.
 void sim_fleet_make_late(struct sim_fleet *fleet, size_t first_late);

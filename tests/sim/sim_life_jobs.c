@@ -166,7 +166,11 @@ void life_put(struct life *life, struct sim_record record)
 
 void life_admit(struct life *life, size_t number)
 {
+    struct sim_record joining[2];
     life->is_joining = true;
+    sim_fleet_sign_joining(life->sim->fleet, number, sim_wall_ms(life->sim), joining);
+    for (size_t i = 0; i < COUNT_OF(joining); i++)
+        life_put(life, joining[i]);
     for (size_t i = 0; i < SIM_FLEET_NODE_RECORDS; i++)
         life_put(life, copy_of(sim_fleet_record_of(life->sim->fleet, number, i)));
     life->is_joining = false;

@@ -464,6 +464,44 @@ static void all_fall_asleep(struct sim *sim, void *thing, uint64_t number)
         sim_node_sleep(sim->nodes[i]);
 }
 
+// Seed 1280005261. Only the first three of the order saw to a schedule that was over, and none of them had
+// ever heard of it.
+static void who_joined_later_is_not_waited_for_to_settle_a_schedule(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"a", "b", "c", "d", "e", "f"};
+    struct sim *sim = sim_new(1, 8, story_time("2026-09-22 10:00:05"));
+    struct sim_node *first = sim->nodes[0];
+    struct sim_record deletes[COUNT_OF(names)], joining[2];
+    sim_fleet_make_late(sim->fleet, 1);
+    sim_node_switch_on(first);
+    sim_run(sim, SECONDS(3));
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        story_define(first, &(struct sim_job){.name = names[i],
+                                              .every_ms = SECONDS(20),
+                                              .catch_up = DEFINITION_CATCH_UP_NONE});
+    sim_node_power_cut(first);
+    sim_run(sim, MINUTES(2));
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        deletes[i] = sim_job_delete(sim, names[i]);
+    sim_node_switch_on(first);
+    sim_run(sim, 100);
+    while (!first->core || !first->core->self.is_loaded)
+        sim_run(sim, 1);
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        assert_int_equal(sim_person_put(sim, first, deletes[i]), SIM_PUT_ADDED);
+    for (size_t i = 1; i < sim->node_count; i++) {
+        sim_fleet_sign_joining(sim->fleet, i, sim_wall_ms(sim), joining);
+        for (size_t k = 0; k < COUNT_OF(joining); k++)
+            assert_int_equal(sim_person_put(sim, first, joining[k]), SIM_PUT_ADDED);
+        story_admit(first, i);
+        sim_node_switch_on(sim->nodes[i]);
+    }
+    sim_run(sim, MINUTES(4));
+    assert_int_equal(first->core->intake.past.count, 0);
+    story_end(sim);
+}
+
 // Seed 1250005770. The second one went without a word, for the first had had the same table.
 static void the_last_to_leave_with_a_change_says_so(void **state)
 {
@@ -525,6 +563,7 @@ int main(void)
         cmocka_unit_test(who_loses_power_while_it_leaves_is_back_like_anybody),
         cmocka_unit_test(what_waits_is_seen_to_when_a_new_schedule_comes_as_a_run_ends),
         cmocka_unit_test(what_is_too_late_by_the_time_a_machine_has_woken_is_missed_not_denied),
+        cmocka_unit_test(who_joined_later_is_not_waited_for_to_settle_a_schedule),
         cmocka_unit_test(the_last_to_leave_with_a_change_says_so),
         cmocka_unit_test(who_sleeps_while_it_leaves_is_no_member_when_it_has_woken),
     };

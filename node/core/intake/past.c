@@ -1,5 +1,7 @@
 #include "node/core/intake/past.h"
 
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
 #include "crdt/table.h"
 #include "crdt/table_record.h"
 #include "node/core/calendar/due.h"
@@ -27,6 +29,7 @@
 #include "proto/ledger.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define DAY_MS (24 * 3600 * 1000LL)
@@ -79,6 +82,19 @@ static int view_init(struct past_view *view, struct intake *intake, struct past_
     return zone ? 0 : VIEW_WAITS;
 }
 
+// Who joined after its end was never told of it.
+static void rank_witnesses(struct intake *intake, const struct past_view *view, struct owner_rank *ret_rank)
+{
+    struct node_id *late = NULL;
+    size_t count = 0, capacity = 0;
+    for (const struct directory_node *node = NULL; (node = directory_next(&intake->self->directory, node));)
+        if (directory_node_joined_ms(node) > view->item->until_ms &&
+            !node_id_equal(&node->id, &intake->self->id))
+            *APPEND(late, count, capacity) = node->id;
+    owner_rank(intake->jobs, &view->job, late, count, ret_rank);
+    free(late);
+}
+
 // Is it for this node to settle it? The first may not know the old definition: then it is for the next. Who
 // has seen a claim that is open sees it through, for the first may know nothing of that.
 static bool is_first(struct intake *intake, const struct past_view *view)
@@ -88,7 +104,7 @@ static bool is_first(struct intake *intake, const struct past_view *view)
         return jobs_runs_on(intake->jobs, &view->job, &intake->self->id);
     if (view->item->has_claims)
         return true;
-    owner_rank(intake->jobs, &view->job, NULL, 0, &rank);
+    rank_witnesses(intake, view, &rank);
     for (size_t i = 0; i < rank.count && fleet_is_settled(intake->fleet); i++)
         if (node_id_equal(&rank.nodes[i], &intake->self->id))
             return intake->self->now_ms >= view->item->noted_ms + i * PAST_NEXT_MS;
