@@ -205,6 +205,20 @@ static void who_is_asked_names_the_jobs_that_differ(void **state)
     assert_int_equal(differing_with(&(struct message_windows){0}), 1);
 }
 
+// Seed 1290001842. Of a job for each node all are keepers, so nobody passed its last claim on.
+static void what_a_node_says_after_it_has_gone_unsettles_the_job(void **state)
+{
+    (void)state;
+    struct anti_entropy_settled *settled = &ledger->anti_entropy.settled;
+    const struct anti_entropy_settled_keepers each = {.keys = {1}, .is_each = true};
+    anti_entropy_settled_add(settled, "main/backup", &each);
+    anti_entropy_told(ledger, "main/backup", &keeper);
+    assert_true(anti_entropy_settled_has(settled, "main/backup", &each));
+    support_room_lose(room, &keeper);
+    anti_entropy_told(ledger, "main/backup", &keeper);
+    assert_false(anti_entropy_settled_has(settled, "main/backup", &each));
+}
+
 static void of_an_offer_only_what_is_missing_is_wanted(void **state)
 {
     (void)state;
@@ -238,6 +252,7 @@ int main(void)
         TEST(who_does_not_answer_is_passed_over_and_asked_ever_less_often),
         TEST(who_comes_while_jobs_are_compared_settles_nothing),
         TEST(who_is_asked_names_the_jobs_that_differ),
+        TEST(what_a_node_says_after_it_has_gone_unsettles_the_job),
         TEST(of_an_offer_only_what_is_missing_is_wanted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -129,8 +129,8 @@ void anti_entropy_forget(struct ledger *ledger);
 void anti_entropy_look_again(struct ledger *ledger);
 // A record about this job was handed to these, which may keep it for a moment only.
 void anti_entropy_written(struct ledger *ledger, const char *name, const struct owner_rank *rank);
-// The node told a record about this job that it had signed. If it does not keep the job, it may go before it
-// has told anybody else, and nobody would look there.
+// The node told a record about this job that it had signed. If it does not keep the job, or has left, it may
+// go before it has told anybody else, and nobody would look there.
 void anti_entropy_told(struct ledger *ledger, const char *name, const struct node_id *signer);
 
 void anti_entropy_tick(struct ledger *ledger); // each second
