@@ -126,12 +126,12 @@ void anti_entropy_written(struct ledger *ledger, const char *name, const struct 
 
 void anti_entropy_told(struct ledger *ledger, const char *name, const struct node_id *signer)
 {
-    struct anti_entropy *copies = &ledger->anti_entropy;
-    const struct anti_entropy_job *job = find_job(&copies->page, name);
     if (fleet_is_gone(ledger->fleet, signer)) { // its going was looked after before this came
-        anti_entropy_written(ledger, name, &(struct owner_rank){0});
+        anti_entropy_written(ledger, name, &(struct owner_rank){0}); // as if handed to no keeper
         return;
     }
+    struct anti_entropy *copies = &ledger->anti_entropy;
+    const struct anti_entropy_job *job = find_job(&copies->page, name);
     bool is_compared = job && !anti_entropy_settled_is_keeper(&job->keys, signer);
     copies->serial += is_compared;
     if (anti_entropy_settled_forget_of_other(&copies->settled, name, signer) || is_compared)
