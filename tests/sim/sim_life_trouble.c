@@ -191,8 +191,16 @@ static void misfortune(struct sim *sim, void *thing, uint64_t number)
     sim_after(sim, sim_between(sim, TROUBLE_MIN_MS, TROUBLE_MAX_MS), misfortune, life, 0);
 }
 
-// What people signed must not be lost with one disk: then nobody could say what is in force.
-static bool has_table_elsewhere(const struct life *life, const struct sim_node *node)
+static bool knows_the_same(const struct self *a, const struct self *b)
+{
+    const struct hash jobs[] = {table_digest(&a->table), table_digest(&b->table)};
+    const struct hash nodes[] = {directory_fingerprint(&a->directory), directory_fingerprint(&b->directory)};
+    return hash_equal(&jobs[0], &jobs[1]) && hash_equal(&nodes[0], &nodes[1]);
+}
+
+// What people signed must not be lost with one disk: then nobody could say what is in force, or who was let
+// in (seed 1310000013).
+static bool is_known_elsewhere(const struct life *life, const struct sim_node *node)
 {
     const struct sim *sim = life->sim;
     for (size_t i = 0; i < sim->node_count && sim_node_is_up(node); i++) {
@@ -200,9 +208,7 @@ static bool has_table_elsewhere(const struct life *life, const struct sim_node *
         if (other == node || !life_is_member(life, i) || !sim_node_is_up(other) || other->disk.is_full ||
             other->disk.is_broken) // it may have the table in its memory alone
             continue;
-        struct hash own = table_digest(&node->core->self.table),
-                    theirs = table_digest(&other->core->self.table);
-        if (hash_equal(&own, &theirs))
+        if (knows_the_same(&node->core->self, &other->core->self))
             return true;
     }
     return false;
@@ -219,7 +225,7 @@ static void restore(struct sim *sim, void *thing, uint64_t number)
     if (!node->disk.has_image) {
         if (node->disk.has_fleet) // else it has never run
             sim_disk_save(&node->disk);
-    } else if (has_table_elsewhere(life, node)) {
+    } else if (is_known_elsewhere(life, node)) {
         life->trouble_count++;
         sim_node_power_cut(node);
         sim_disk_restore(&node->disk);
