@@ -233,7 +233,6 @@ static int entry_read(const struct authority_log *log, struct authority_log_entr
 {
     struct bytes body = {entry->envelope.data + ENVELOPE_HEADER_SIZE,
                          entry->envelope.size - ENVELOPE_HEADER_SIZE};
-    arena_allow(&entry->arena, body.size);
     if (authority_entry_decode(body, &entry->arena, &entry->entry) != 0)
         return AUTHORITY_LOG_MALFORMED;
     entry->number = entry->entry.number;
@@ -334,7 +333,6 @@ static int genesis_check(struct authority_log *log, const struct fleet_id *pinne
         return AUTHORITY_LOG_MALFORMED;
     if (envelope.body.size > LIMIT_AUTHORITY_SIZE_MAX)
         return AUTHORITY_LOG_MALFORMED;
-    arena_allow(&log->arena, envelope.body.size);
     if (genesis_decode(envelope.body, &log->arena, &log->genesis) != 0 || !log->genesis.root_key_count)
         return AUTHORITY_LOG_MALFORMED;
     if (envelope_verify(&envelope, &none, &log->genesis.root_keys[0], &id) != 0)

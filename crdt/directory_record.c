@@ -42,7 +42,6 @@ struct directory_record *directory_record_new(const struct record_id *id, const 
     record->signer = envelope->signer;
     record->size = (uint32_t)envelope->whole.size;
     memcpy(record->envelope, envelope->whole.data, envelope->whole.size);
-    arena_allow(&record->arena, envelope->body.size);
     if (record_decode(record, envelope))
         return record;
     directory_record_free(record);

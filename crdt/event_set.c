@@ -171,7 +171,6 @@ static int read(struct arrival *arrival, struct bytes input)
     struct arena arena = {0};
     if (envelope_parse(input, &arrival->envelope) || arrival->envelope.kind != ENVELOPE_EVENT)
         return EVENT_SET_MALFORMED;
-    arena_allow(&arena, arrival->envelope.body.size);
     int malformed = event_record_decode(arrival->envelope.body, &arena, &event);
     arena_deinit(&arena); // what is kept does not point there
     if (malformed)

@@ -221,7 +221,6 @@ static int arrival_verify(struct table *table, struct arrival *arrival, struct b
 
 static int arrival_judge(const struct table *table, struct arrival *arrival)
 {
-    arena_allow(&arrival->arena, arrival->envelope.body.size);
     if (table_record_read(&arrival->envelope, &arrival->arena, &arrival->reading) != 0)
         return TABLE_MALFORMED;
     struct permission_request request = table_record_request(&arrival->reading);
@@ -328,7 +327,6 @@ static enum permission record_judge(const struct authority_log *log, const struc
     struct table_record_reading reading;
     if (is_settled(log, record, &envelope.signer))
         return PERMISSION_GRANTED;
-    arena_allow(&arena, envelope.body.size);
     int outcome = table_record_read(&envelope, &arena, &reading);
     assert(outcome == 0);
     struct permission_request request = table_record_request(&reading);

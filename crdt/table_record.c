@@ -179,7 +179,6 @@ void table_record_definition(const struct table_record *record, struct arena *ar
 {
     assert(record->kind == TABLE_RECORD_DEFINITION);
     struct envelope envelope = table_record_envelope(record);
-    arena_allow(arena, envelope.body.size);
     int outcome = definition_decode(envelope.body, arena, ret);
     assert(outcome == 0);
 }
@@ -188,7 +187,6 @@ void table_record_pause(const struct table_record *record, struct arena *arena, 
 {
     assert(record->kind == TABLE_RECORD_PAUSE || record->kind == TABLE_RECORD_RESUME);
     struct envelope envelope = table_record_envelope(record);
-    arena_allow(arena, envelope.body.size);
     int outcome = pause_decode(envelope.body, arena, ret);
     assert(outcome == 0);
 }
@@ -197,7 +195,6 @@ void table_record_order(const struct table_record *record, struct arena *arena, 
 {
     assert(record->kind == TABLE_RECORD_ORDER);
     struct envelope envelope = table_record_envelope(record);
-    arena_allow(arena, envelope.body.size);
     int outcome = order_decode(envelope.body, arena, ret);
     assert(outcome == 0);
 }

@@ -17,7 +17,8 @@ struct arena {
     size_t ceiling;             // bytes that may be handed out
 };
 
-// Raises the ceiling by what decoding `input_size` bytes may take. A zeroed arena is ready for it.
+// Raises the ceiling by what decoding `input_size` bytes may take; a decoder calls it itself. A zeroed arena
+// is ready for it.
 void arena_allow(struct arena *arena, size_t input_size);
 void arena_deinit(struct arena *arena);
 

@@ -79,7 +79,6 @@ static void ask(struct control_client *client, struct bytes message)
 {
     struct arena arena = {0};
     struct event event = {.kind = EVENT_CONTROL, .is.control.client = client->id};
-    arena_allow(&arena, message.size);
     if (control_request_decode(message, &arena, &event.is.control.request)) {
         lose(client);
     } else {

@@ -231,7 +231,6 @@ static int take_invite(struct opening *opening, struct bytes record)
     struct invite invite;
     struct arena arena = {0};
     int outcome = envelope_parse(record, &envelope);
-    arena_allow(&arena, record.size);
     outcome = outcome ? outcome : invite_decode(envelope.body, &arena, &invite);
     if (!outcome) {
         const struct authority_log_operator *by =

@@ -27,7 +27,6 @@ static void add_machine(struct revocation *revocation, struct bytes body)
 {
     struct arena arena = {0};
     struct admission admission;
-    arena_allow(&arena, body.size);
     if (admission_decode(body, &arena, &admission) == 0)
         json_array_append_new(revocation->machines, document_text(admission.name));
     arena_deinit(&arena);

@@ -4,7 +4,6 @@
 
 static int decode(struct packet *packet)
 {
-    arena_allow(&packet->arena, packet->envelope.body.size);
     return row_list_decode(&packet->envelope, &packet->arena, &packet->items);
 }
 

@@ -210,7 +210,6 @@ static uint64_t authority_number_of(struct bytes whole)
     struct arena arena = {0};
     if (envelope_parse(whole, &envelope))
         return 0;
-    arena_allow(&arena, envelope.body.size);
     int outcome = authority_entry_decode(envelope.body, &arena, &entry);
     arena_deinit(&arena);
     return outcome ? 0 : entry.number;

@@ -86,7 +86,6 @@ const struct definition_cache_entry *definition_cache_decode(struct definition_c
     const struct definition_cache_entry *entry = definition_cache_find(cache, id);
     if (!entry)
         return NULL;
-    arena_allow(arena, entry->size);
     int outcome = definition_decode(bytes_of(entry->body, entry->size), arena, ret);
     assert(outcome == 0); // it was decoded before it was added
     return entry;

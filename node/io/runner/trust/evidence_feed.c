@@ -231,7 +231,6 @@ static int feed(struct feeding *feeding)
     if (key)
         feeding->answer.record = envelope_id(envelope, &feeding->evidence->pin.fleet, key).hash;
     const struct floors_signed by = {feeding->answer.record, envelope->signer};
-    arena_allow(&feeding->arena, envelope->body.size);
     switch (envelope->kind) {
     case ENVELOPE_AUTHORITY:
         return feed_authority(feeding);
@@ -297,7 +296,6 @@ static bool read_end(const struct envelope *envelope, size_t index, struct shown
     struct arena arena = {0};
     struct row_list list;
     struct event_row row = {.signer = envelope->signer};
-    arena_allow(&arena, envelope->body.size);
     bool is_read = row_list_decode(envelope, &arena, &list) == 0 && index < list.count;
     if (is_read) {
         row_list_get(&list, index, &row);
