@@ -6,7 +6,7 @@
 #include "proto/control.pb-c.h"
 
 static const struct codec_field REQUEST_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_REJOIN),
+    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_QUEUE),
     CODEC_JOB_TEXT(2, struct control_request, job),
     CODEC_TEXT(3, struct control_request, run, LIMIT_TEXT_SIZE_MAX),
     CODEC_BLOBS(4, struct control_request, records, record_count, CONTROL_RECORD_COUNT_MAX,
@@ -88,6 +88,7 @@ static const struct codec_field MEMBER_FIELDS[] = {
     CODEC_ANY(13, struct control_member, silent_ms),
     CODEC_ANY(14, struct control_member, clock_known),
     CODEC_ANY(15, struct control_member, isolated),
+    RESOURCES_ROW(16, struct control_member, capacity),
 };
 
 static const struct codec_field JOB_FIELDS[] = {
@@ -132,6 +133,7 @@ static const struct codec_field RUN_FIELDS[] = {
     CODEC_ANY(21, struct control_run, step_ms),
     CODEC_TEXT(22, struct control_run, trigger_text, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(23, struct control_run, jitter_ms),
+    CODEC_PART_OR_NONE(24, struct control_run, usage, &ledger_usage_record),
 };
 
 // Whether there is a run, and whether it is a duplicate, is told by the id alone.
@@ -212,6 +214,38 @@ static const struct codec_field OWNER_FIELDS[] = {
     CODEC_TEXTS(3, struct control_owner, keepers, keeper_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX),
 };
 
+// Other nodes tell these two (node/core/api/api_queue.c), so all is bounded.
+static const struct codec_field QUEUE_FIELDS[] = {
+    CODEC_TEXT(1, struct control_queue, node, LIMIT_NAME_SIZE_MAX),
+    CODEC_TEXT(2, struct control_queue, discipline, LIMIT_NAME_SIZE_MAX),
+    CODEC_ANY(3, struct control_queue, is_own),
+    RESOURCES_ROW(4, struct control_queue, capacity),
+    RESOURCES_ROW(5, struct control_queue, used),
+    CODEC_ANY(6, struct control_queue, running),
+    CODEC_ANY(7, struct control_queue, frozen),
+    CODEC_ANY(8, struct control_queue, waiting),
+};
+
+static const struct codec_field TURN_FIELDS[] = {
+    CODEC_TEXT(1, struct control_turn, node, LIMIT_NAME_SIZE_MAX),
+    CODEC_JOB_TEXT(2, struct control_turn, job),
+    CODEC_ID_OR_ZERO(3, struct control_turn, run),
+    CODEC_NUMBER(4, struct control_turn, state, 0, CONTROL_FROZEN),
+    CODEC_NUMBER(5, struct control_turn, priority, 0, 100),
+    CODEC_INSTANT(6, struct control_turn, due_ms),
+    CODEC_SPAN(7, struct control_turn, waited_ms),
+    CODEC_SPAN(8, struct control_turn, ran_ms),
+    CODEC_SPAN(9, struct control_turn, frozen_ms),
+    CODEC_SPAN(10, struct control_turn, length_ms),
+    CODEC_SPAN(11, struct control_turn, spread_ms),
+    CODEC_NUMBER(12, struct control_turn, length_from, 0, CONTROL_LENGTH_LEARNT),
+    CODEC_INSTANT(13, struct control_turn, start_ms),
+    CODEC_INSTANT(14, struct control_turn, end_ms),
+    CODEC_ANY(15, struct control_turn, is_guess),
+    CODEC_JOB_TEXT(16, struct control_turn, behind),
+    CODEC_NUMBER(17, struct control_turn, behind_priority, 0, 100),
+};
+
 #define PART(member, rows, type, reader, writer)                                                             \
     {                                                                                                        \
         offsetof(Katydid__Control__Reply, member),                                                           \
@@ -235,6 +269,8 @@ static const struct {
     [CONTROL_REPLY_WHY] = PART(why, WHY_FIELDS, struct control_why, read_why, write_why),
     [CONTROL_REPLY_STORY] = PART(story, STORY_FIELDS, struct control_story, NULL, NULL),
     [CONTROL_REPLY_OWNER] = PART(owner, OWNER_FIELDS, struct control_owner, NULL, NULL),
+    [CONTROL_REPLY_QUEUE] = PART(queue, QUEUE_FIELDS, struct control_queue, NULL, NULL),
+    [CONTROL_REPLY_TURN] = PART(turn, TURN_FIELDS, struct control_turn, NULL, NULL),
 };
 
 // ---- a reply ----
@@ -277,7 +313,7 @@ static void write_reply(const void *in, struct arena *room, void *message)
 }
 
 static const struct codec_field REPLY_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_reply, kind, CONTROL_REPLY_END, CONTROL_REPLY_OWNER),
+    CODEC_NUMBER(1, struct control_reply, kind, CONTROL_REPLY_END, CONTROL_REPLY_TURN),
     CODEC_ANY(2, struct control_reply, last),
     CODEC_NUMBER(3, struct control_reply, exit_status, 0, UINT8_MAX),
     CODEC_TEXT(4, struct control_reply, text, LIMIT_TEXT_SIZE_MAX),

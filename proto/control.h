@@ -38,6 +38,8 @@ enum control_request_kind {
     CONTROL_SIGNED, // what counts of the signer with the id `run`: reply.record, its id and then its envelope
     CONTROL_INVITES, // those that still let somebody in: reply.record each
     CONTROL_REJOIN,  // some node of the fleet is at one of the addresses `names`
+    CONTROL_QUEUE, // of each node, or of `names`: reply.queue, then reply.turn for each of its first `limit`
+                   // runs (of `job`): those that run, then the others as they will have their turn
 };
 
 struct control_request {
@@ -102,7 +104,8 @@ struct control_member {
     enum member_confined confined;
     const char *version;
     uint64_t generation;
-    uint64_t silent_ms; // since it was last heard
+    uint64_t silent_ms;        // since it was last heard
+    struct resources capacity; // none: it has not told any
 };
 
 struct control_job {
@@ -146,6 +149,7 @@ struct control_run { // one row per due time (or a stretch of them), or per run
     uint16_t trigger;         // its index in the definition; 0xffff: an order
     const char *trigger_text; // in words; "": an order, or of a schedule that is over
     struct hash cause;
+    struct ledger_usage usage;
 };
 
 struct control_log {
@@ -197,6 +201,33 @@ struct control_owner {
     size_t keeper_count;
 };
 
+struct control_queue { // of one node
+    const char *node;
+    const char *discipline; // as people name it: "round-robin:1s"
+    bool is_own;            // the node was started with it; else it is the fleet's
+    struct resources capacity, used;
+    uint32_t running, frozen, waiting;
+};
+
+enum control_turn_state { CONTROL_WAITING, CONTROL_RUNNING, CONTROL_FROZEN };
+enum control_length { CONTROL_LENGTH_UNKNOWN, CONTROL_LENGTH_STATED, CONTROL_LENGTH_LEARNT };
+
+struct control_turn { // a run in the queue of a node
+    const char *node;
+    const char *job;
+    struct run_id run;
+    enum control_turn_state state;
+    uint32_t priority;
+    int64_t due_ms;
+    uint64_t waited_ms, ran_ms, frozen_ms; // so far
+    uint64_t length_ms, spread_ms;         // how long it takes, give or take
+    enum control_length length_from;
+    int64_t start_ms, end_ms; // predicted; of one that has begun: when it did. 0: too far ahead to tell
+    bool is_guess;            // the prediction rests on a length that nobody knows
+    const char *behind;       // the job whose run makes room for it; "": none, or too far ahead
+    uint32_t behind_priority;
+};
+
 enum control_reply_kind {
     CONTROL_REPLY_END = 1, // only `last`, exit_status, text
     CONTROL_REPLY_STATUS,
@@ -209,6 +240,8 @@ enum control_reply_kind {
     CONTROL_REPLY_WHY,
     CONTROL_REPLY_STORY,
     CONTROL_REPLY_OWNER,
+    CONTROL_REPLY_QUEUE,
+    CONTROL_REPLY_TURN,
 };
 
 struct control_reply {
@@ -230,6 +263,8 @@ struct control_reply {
         struct control_why why;
         struct control_story story;
         struct control_owner owner;
+        struct control_queue queue;
+        struct control_turn turn;
     } is;
 };
 

@@ -178,6 +178,8 @@ static void definition_check(struct codec *codec, void *out)
 #define TEXT(number, member, most)                  CODEC_TEXT_OR_NULL(number, struct definition, member, LIMIT_TEXT_SIZE_MAX),
 #define PATH(number, member, most)                  TEXT(number, member, most)
 #define WORD(number, member, most)                  SPAN(number, member, most)
+#define COUNT(number, member, most)                 SPAN(number, member, most)
+#define LEVEL(number, member, most)                 SPAN(number, member, (most) + 1)
 #define OPTION_ROW(number, kind, member, most, ...) kind(number, member, most)
 
 static const struct codec_field FIELDS[] = {
@@ -222,6 +224,7 @@ static const struct codec_field FIELDS[] = {
     CODEC_ANY(58, struct definition, retry_growth_milli),
     CODEC_SPAN(59, struct definition, keep_ms),
     CODEC_ANY(60, struct definition, keep_runs),
+    RESOURCES_ROW(65, struct definition, demand),
 };
 static const struct codec_record DEFINITION = {
     CODEC_ROWS(FIELDS, struct definition), .descriptor = &katydid__definition__definition__descriptor,

@@ -8,6 +8,7 @@
 
 #include "proto/authority.h"
 #include "proto/definition_options.h"
+#include "proto/resources.h"
 
 enum definition_trigger_kind {
     DEFINITION_CRON = 1,
@@ -58,6 +59,8 @@ const char *definition_file_change_text(enum definition_file_change change);
 #define DEFINITION_GRACE_MS_DEFAULT      10000LL
 #define DEFINITION_KEEP_MS_DEFAULT       (30LL * 24 * 3600 * 1000)
 #define DEFINITION_KEEP_RUNS_DEFAULT     100
+#define DEFINITION_PRIORITY_DEFAULT      50
+#define DEFINITION_WAIT_LIMIT_MS_MAX     (23LL * 3600 * 1000) // a runner starts nothing that waited for a day
 
 struct definition_trigger {
     enum definition_trigger_kind kind;
@@ -97,6 +100,8 @@ struct definition_blackout {
 
 #define DEFINITION_SPAN_MEMBER(member)               uint64_t member;
 #define DEFINITION_SIZE_MEMBER(member)               uint64_t member;
+#define DEFINITION_COUNT_MEMBER(member)              uint32_t member;
+#define DEFINITION_LEVEL_MEMBER(member)              uint32_t member;
 #define DEFINITION_NAME_MEMBER(member)               char member[NAME_ROOM];
 #define DEFINITION_TEXT_MEMBER(member)               const char *member;
 #define DEFINITION_PATH_MEMBER(member)               const char *member;
@@ -140,6 +145,7 @@ struct definition {
     bool event_input;           // the data of the event that it runs for; then no standard_input
 
     struct labels where;
+    struct resources demand;
     enum definition_guarantee guarantee;
     uint32_t retry_times; // <= LIMIT_RETRY_COUNT_MAX
     uint64_t retry_delay_ms;

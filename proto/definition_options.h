@@ -8,8 +8,9 @@
 //
 //   FIELD(number, kind, member, most, key, place, option, argument, help, words)
 //   number   as in definition.proto
-//   kind     SPAN (ms), SIZE (bytes), NAME, TEXT, PATH (a text from / on), WORD (enum definition_<member>)
-//   most     of a span or size; of a word the last enumerator
+//   kind     SPAN (ms), SIZE (bytes), NAME, TEXT, PATH (a text from / on), WORD (enum definition_<member>),
+//            COUNT (1 and more), LEVEL (0 and more; the member holds one more, so that 0 is the default)
+//   most     of a span, size, count or level; of a word the last enumerator
 //   place    where it is printed: FIRST, WHEN, WHO, HOW
 //   words    in the order in which they are offered; the one for 0 is the default, and not printed
 #ifndef PROTO_DEFINITION_OPTIONS_H
@@ -26,6 +27,11 @@ enum definition_busy {
     DEFINITION_BUSY_SKIP,
 };
 enum definition_on_lost { DEFINITION_ON_LOST_RERUN, DEFINITION_ON_LOST_REPORT };
+enum definition_preemptible {
+    DEFINITION_PREEMPTIBLE_DEFAULT, // as the discipline of the queue has it
+    DEFINITION_PREEMPTIBLE_YES,
+    DEFINITION_PREEMPTIBLE_NO,
+};
 
 #define DEFINITION_OPTIONS(OPTION, FIELD)                                                                    \
     OPTION("cron", "EXPR", true,                                                                             \
@@ -85,6 +91,19 @@ enum definition_on_lost { DEFINITION_ON_LOST_RERUN, DEFINITION_ON_LOST_REPORT };
           "when the run before goes on (default: skip; queue what happens)", {"skip", DEFINITION_BUSY_SKIP}, \
           {"queue", DEFINITION_BUSY_QUEUE}, {"replace", DEFINITION_BUSY_REPLACE},                            \
           {"allow", DEFINITION_BUSY_ALLOW})                                                                  \
+    FIELD(67, COUNT, max_parallel, 64, "max_parallel", HOW, "max-parallel", "N",                             \
+          "so many runs of it may go on at once before it is busy (default 1)", NO_WORDS)                    \
+    FIELD(62, LEVEL, priority, 100, "priority", HOW, "priority", "0-100",                                    \
+          "the higher goes first where runs wait for their turn (default 50)", NO_WORDS)                     \
+    FIELD(63, SPAN, length_ms, LIMIT_PERIOD_MS_MAX, "length", HOW, "length", "DUR",                          \
+          "how long a run takes (default: learnt from its runs)", NO_WORDS)                                  \
+    FIELD(64, WORD, preemptible, DEFINITION_PREEMPTIBLE_NO, "preemptible", HOW, "preemptible", "yes|no",     \
+          "may it be frozen for another run (default: under srtf and round-robin)",                          \
+          {"yes", DEFINITION_PREEMPTIBLE_YES}, {"no", DEFINITION_PREEMPTIBLE_NO})                            \
+    OPTION("demand", "K=V", true,                                                                            \
+           "what a run takes of its node, like gpu=1, cpu=0.5, memory=64M or slots=2")                       \
+    FIELD(66, SPAN, wait_limit_ms, DEFINITION_WAIT_LIMIT_MS_MAX, "wait_limit", HOW, "wait-limit", "DUR",     \
+          "give it up when it could not start for so long (default and at most 23h)", NO_WORDS)              \
     FIELD(54, WORD, on_lost, DEFINITION_ON_LOST_REPORT, "on_lost", HOW, "on-lost", "rerun|report",           \
           "when a node dies during a run (default rerun)", {"rerun", DEFINITION_ON_LOST_RERUN},              \
           {"report", DEFINITION_ON_LOST_REPORT})                                                             \

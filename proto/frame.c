@@ -97,6 +97,15 @@ static void end(struct wire *wire, struct frame *frame)
     wire_check(wire, frame->signal >= 0 && frame->signal <= SIGNAL_MAX);
 }
 
+// The journal of an earlier build holds ends without it.
+static void usage(struct wire *wire, struct frame *frame)
+{
+    if (!wire->out && wire_is_done(wire))
+        return;
+    WIRE_NUMBER(wire, frame->written_bytes, 8);
+    WIRE_NUMBER(wire, frame->frozen_ms, 8);
+}
+
 static void action(struct wire *wire, struct frame *frame)
 {
     WIRE_NUMBER(wire, frame->action, 1);
@@ -149,7 +158,7 @@ static void data(struct wire *wire, struct frame *frame)
 
 // ---- frames ----
 
-enum { PART_COUNT_MAX = 5 };
+enum { PART_COUNT_MAX = 6 };
 
 // A frame is its kind and then these parts, in this order.
 static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, struct frame *frame) = {
@@ -159,7 +168,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_NEED] = {record},
     [FRAME_STARTED] = {run, start, process},
     [FRAME_DENIED] = {run, start, rule, reason},
-    [FRAME_ENDED] = {run, start, reason, process, end},
+    [FRAME_ENDED] = {run, start, reason, process, end, usage},
     [FRAME_HAPPENED] = {start, name},
     [FRAME_WATCH] = {start, reason},
     [FRAME_RUNNING] = {run, start, process, taken},

@@ -99,7 +99,7 @@ struct frame_start {
 enum frame_signal {
     FRAME_TERM = 1, // TERM, and KILL after the definition's grace
     FRAME_KILL,
-    FRAME_STOP,
+    FRAME_STOP, // freeze it: its time limit stands still. Undone by TERM, and when the network process ends
     FRAME_CONTINUE,
 };
 
@@ -128,6 +128,7 @@ struct frame {
     int32_t exit_code;              // ENDED: -1 none
     int32_t signal;                 // ENDED: what ended it; 0 none
     uint64_t user_ms, system_ms, memory_bytes; // ENDED
+    uint64_t written_bytes, frozen_ms;         // ENDED
     enum frame_signal action;                  // SIGNAL
     char name[FRAME_NAME_ROOM];                // ZONE ZONE_WANT: zone; HELLO: build
     uint8_t boot[16];                          // HELLO

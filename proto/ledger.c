@@ -217,6 +217,17 @@ static void ledger_write_result(const void *in, struct arena *room, void *messag
     out->took_ms = (uint32_t *)(uintptr_t)result->took_ms;
 }
 
+static const struct codec_field USAGE_FIELDS[] = {
+    CODEC_SPAN(1, struct ledger_usage, waited_ms),
+    CODEC_SPAN(2, struct ledger_usage, frozen_ms),
+    CODEC_COUNTER(3, struct ledger_usage, cpu_ms),
+    CODEC_COUNTER(4, struct ledger_usage, memory_bytes),
+    CODEC_COUNTER(5, struct ledger_usage, written_bytes),
+    CODEC_INSTANT(6, struct ledger_usage, predicted_start_ms),
+    CODEC_INSTANT(7, struct ledger_usage, predicted_end_ms),
+};
+const struct codec_record ledger_usage_record = {CODEC_ROWS(USAGE_FIELDS, struct ledger_usage)};
+
 static const struct codec_field RESULT_FIELDS[] = {
     CODEC_PART(1, struct ledger_result, occurrence, &OCCURRENCE),
     CODEC_ID(2, struct ledger_result, run),
@@ -233,6 +244,7 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_SPAN(13, struct ledger_result, step_ms),
     CODEC_COUNTER(14, struct ledger_result, generation),
     CODEC_ID(15, struct ledger_result, definition),
+    CODEC_PART_OR_NONE(18, struct ledger_result, usage, &ledger_usage_record),
 };
 static const struct codec_record RESULT = {CODEC_ROWS(RESULT_FIELDS, struct ledger_result),
                                            .read = ledger_read_result, .write = ledger_write_result};

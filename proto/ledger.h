@@ -58,6 +58,16 @@ struct ledger_claim { // kind 40: attempt k of this occurrence goes to node X
     int64_t at_ms;
 };
 
+struct ledger_usage {      // what a run waited, took and was thought to take; 0: none, or not known
+    uint64_t waited_ms;    // for its turn in the queue
+    uint64_t frozen_ms;    // between its start and its end; no run time
+    uint64_t cpu_ms;       // of all its processes
+    uint64_t memory_bytes; // at the peak
+    uint64_t written_bytes;
+    int64_t predicted_start_ms, predicted_end_ms; // as it was first told
+};
+extern const struct codec_record ledger_usage_record; // whatever the .proto file (proto/codec.h)
+
 struct ledger_result { // kind 42: how a run ended; signer is the executor
     struct ledger_occurrence occurrence;
     struct run_id run;
@@ -76,6 +86,7 @@ struct ledger_result { // kind 42: how a run ended; signer is the executor
     const uint32_t *took_ms; // likewise
     uint64_t generation;
     struct hash definition;
+    struct ledger_usage usage; // of a range: of its first run
 };
 int64_t ledger_claim_due_ms(const struct ledger_claim *claim, uint32_t index); // of those it covers
 // When the run of the index-th due time of the result was due, started and ended.

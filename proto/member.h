@@ -6,6 +6,7 @@
 
 #include "proto/address.h"
 #include "proto/authority.h"
+#include "proto/resources.h"
 
 enum {
     MEMBER_MALFORMED = 1,
@@ -34,7 +35,8 @@ struct member_alive {
     const struct address *addresses;
     size_t address_count;       // 1..LIMIT_ADDRESS_COUNT_MAX, each unicast with a port
     uint32_t probe_interval_ms; // LIMIT_PROBE_INTERVAL_MS_MIN..MAX
-    uint32_t slots;             // <= LIMIT_RUNNING_COUNT_MAX
+    uint32_t slots;             // processes that its runner can hold; <= LIMIT_RUNNING_COUNT_MAX
+    struct resources capacity;
     bool takes_work;
     bool clock_trusted;
     bool clock_kept;         // right, by a time source

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cli/job/yaml_writer.h"
+#include "node/cli/output/print.h"
 #include "node/core/calendar/duration.h"
 
 enum { WORD_COUNT_MAX = 8 };
@@ -60,6 +61,17 @@ static bool read_duration(struct job_reading *reading, const struct job_plain *p
            job_reading_refuse(reading, node, "`%.40s`: at most %s", node->text, most);
 }
 
+static bool read_number(struct job_reading *reading, const struct job_plain *plain,
+                        const struct job_file_node *node, uint32_t *ret_number)
+{
+    uint64_t number;
+    if (!job_value_number(&reading->value, node, plain->most, &number))
+        return false;
+    *ret_number = (uint32_t)number + (plain->kind == JOB_PLAIN_LEVEL);
+    return *ret_number || job_reading_refuse(reading, node, "`0`: a number from 1 to %u belongs here",
+                                             (unsigned)plain->most);
+}
+
 bool job_plain_read(struct job_reading *reading, const struct job_plain *plain,
                     const struct job_file_node *node)
 {
@@ -77,6 +89,9 @@ bool job_plain_read(struct job_reading *reading, const struct job_plain *plain,
         return job_value_path(&reading->value, node, out);
     case JOB_PLAIN_WORD:
         return read_word(reading, plain, node, out);
+    case JOB_PLAIN_COUNT:
+    case JOB_PLAIN_LEVEL:
+        return read_number(reading, plain, node, out);
     }
     return false;
 }
@@ -88,6 +103,16 @@ static void print_word(struct buffer *out, const struct job_plain *plain, const 
     for (size_t i = 0; value && i < plain->word_count; i++)
         if (plain->words[i].value == value)
             yaml_writer_text(out, plain->key, plain->words[i].text);
+}
+
+static void print_number(struct buffer *out, const struct job_plain *plain, const void *in)
+{
+    uint32_t number;
+    memcpy(&number, in, sizeof number);
+    if (!number)
+        return;
+    yaml_writer_key(out, plain->key);
+    print_append(out, "%u\n", (unsigned)number - (plain->kind == JOB_PLAIN_LEVEL));
 }
 
 static void print_one(struct buffer *out, const struct job_plain *plain, const void *in)
@@ -113,6 +138,10 @@ static void print_one(struct buffer *out, const struct job_plain *plain, const v
         break;
     case JOB_PLAIN_WORD:
         print_word(out, plain, in);
+        break;
+    case JOB_PLAIN_COUNT:
+    case JOB_PLAIN_LEVEL:
+        print_number(out, plain, in);
         break;
     }
 }

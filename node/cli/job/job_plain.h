@@ -12,6 +12,8 @@ enum job_plain_kind { // as proto/definition_options.h says
     JOB_PLAIN_TEXT,
     JOB_PLAIN_PATH,
     JOB_PLAIN_WORD,
+    JOB_PLAIN_COUNT,
+    JOB_PLAIN_LEVEL,
 };
 
 enum job_plain_place { // where it stands when a job is printed
@@ -32,7 +34,7 @@ struct job_plain {
     enum job_plain_kind kind;
     enum job_plain_place place;
     size_t offset;                      // in struct definition
-    uint64_t most;                      // of a duration or size; 0: as far as the kind goes
+    uint64_t most;                      // of a duration, size, count or level
     const struct job_plain_word *words; // of a word, in the order in which they are offered
     size_t word_count;
 };

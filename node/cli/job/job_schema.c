@@ -209,6 +209,27 @@ static bool read_where(struct job_reading *reading, const struct job_file_node *
     return job_value_labels(&reading->value, node, &reading->definition->where);
 }
 
+// {gpu: 1, cpu: 0.5, memory: 64M}
+static bool read_demand(struct job_reading *reading, const struct job_file_node *node)
+{
+    if (!job_value_is(&reading->value, node, JOB_FILE_MAP, "a map like {gpu: 1, cpu: 0.5, memory: 64M}"))
+        return false;
+    if (node->count > RESOURCES_COUNT_MAX)
+        return job_reading_refuse(reading, node, "more than %d resources", RESOURCES_COUNT_MAX);
+    struct resources_item *items = arena_take(reading->value.arena, node->count + 1, sizeof *items);
+    for (size_t i = 0; i < node->count; i++) {
+        const struct job_file_entry *entry = &node->entries[i];
+        if (!job_value_is(&reading->value, entry->value, JOB_FILE_SCALAR, "an amount"))
+            return false;
+        const char *why = resources_parse(entry->key, entry->value->text, &items[i]);
+        if (why)
+            return job_reading_refuse(reading, entry->value, "`%.40s=%.40s`: %s", entry->key,
+                                      entry->value->text, why);
+    }
+    reading->definition->demand = (struct resources){items, node->count};
+    return true;
+}
+
 // `5`, or {times: 5, delay: 1m, growth: 2}.
 static bool read_retry(struct job_reading *reading, const struct job_file_node *node)
 {
@@ -267,6 +288,7 @@ static const struct {
     {"env", .read = read_env},
     {"stdin", .read = read_stdin, .is_own = true},
     {"where", .read = read_where},
+    {"demand", .read = read_demand},
     {"retry", .read = read_retry},
     {"keep", .read = read_keep},
 };

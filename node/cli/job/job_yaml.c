@@ -210,6 +210,21 @@ static void add_labels(struct buffer *out, const struct labels *labels)
     buffer_add_text(out, "\n");
 }
 
+static void add_demand(struct buffer *out, const struct resources *demand)
+{
+    size_t shown = 0;
+    if (!demand->count)
+        return;
+    yaml_writer_key(out, "demand");
+    for (size_t i = 0; i < demand->count; i++) {
+        char amount[RESOURCES_TEXT_ROOM];
+        resources_print(&demand->items[i], false, amount);
+        yaml_writer_entry(out, &shown, demand->items[i].name);
+        buffer_add_text(out, amount);
+    }
+    buffer_add_text(out, "}\n");
+}
+
 static void add_arguments(struct buffer *out, const struct definition *definition)
 {
     if (!definition->argument_count)
@@ -270,6 +285,7 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
     add_input(out, definition);
     add_labels(out, &definition->where);
     job_plain_print(out, definition, JOB_PLAIN_HOW);
+    add_demand(out, &definition->demand);
     add_retry(out, definition);
     add_keep(out, definition);
 }

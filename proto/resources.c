@@ -1,0 +1,131 @@
+#include "proto/resources.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/codec.h"
+#include "proto/name.h"
+
+static const char UNITS[] = "KMGT"; // of memory, each 1,024 times the one before
+
+static bool is_memory(const struct resources_item *item)
+{
+    return strcmp(item->name, RESOURCES_MEMORY) == 0;
+}
+
+static uint64_t most_of(const struct resources_item *item)
+{
+    if (strcmp(item->name, RESOURCES_SLOTS) == 0)
+        return LIMIT_RUNNING_COUNT_MAX;
+    return is_memory(item) ? RESOURCES_MEMORY_BYTES_MAX : RESOURCES_AMOUNT_MAX;
+}
+
+static void check_item(struct codec *codec, void *out)
+{
+    const struct resources_item *item = out;
+    codec_check(codec, name_is_valid(bytes_of_text(item->name)) && item->amount <= most_of(item));
+}
+
+static const struct codec_field FIELDS[] = {
+    CODEC_WORD(1, struct resources_item, name),
+    CODEC_NUMBER(2, struct resources_item, amount, 1, RESOURCES_MEMORY_BYTES_MAX),
+};
+const struct codec_record resources_record = {CODEC_ROWS(FIELDS, struct resources_item), .read = check_item};
+
+uint64_t resources_amount(const struct resources *resources, const char *name)
+{
+    for (size_t i = 0; i < resources->count; i++)
+        if (strcmp(resources->items[i].name, name) == 0)
+            return resources->items[i].amount;
+    return 0;
+}
+
+uint64_t resources_capacity(const struct resources *capacity, const char *name)
+{
+    uint64_t amount = resources_amount(capacity, name);
+    return !amount && strcmp(name, RESOURCES_SLOTS) == 0 ? LIMIT_RUNNING_COUNT_MAX : amount;
+}
+
+const struct resources_item *resources_find_lack(const struct resources *capacity,
+                                                 const struct resources *demand)
+{
+    for (size_t i = 0; i < demand->count; i++)
+        if (demand->items[i].amount > resources_capacity(capacity, demand->items[i].name))
+            return &demand->items[i];
+    return NULL;
+}
+
+// Digits, and up to three behind a point, in thousandths. Returns what follows them; NULL: there are none.
+static const char *read_milli(const char *text, uint64_t *ret_milli)
+{
+    size_t whole = strspn(text, "0123456789");
+    size_t part = text[whole] == '.' ? strspn(text + whole + 1, "0123456789") : 0;
+    uint64_t milli = 0;
+    if (!whole || whole > 15 || part > 3)
+        return NULL;
+    for (size_t i = 0; i < whole; i++)
+        milli = 10 * milli + (uint64_t)(text[i] - '0');
+    for (size_t i = 0; i < 3; i++)
+        milli = 10 * milli + (i < part ? (uint64_t)(text[whole + 1 + i] - '0') : 0);
+    *ret_milli = milli;
+    return text + whole + (part ? part + 1 : 0);
+}
+
+// 0: it is none, or too much.
+static uint64_t read_amount(const struct resources_item *item, const char *text)
+{
+    uint64_t milli;
+    const char *rest = read_milli(text, &milli);
+    const char *unit = rest && rest[0] && !rest[1] && is_memory(item) ? strchr(UNITS, rest[0]) : NULL;
+    if (unit) {
+        int shift = 10 * (int)(unit - UNITS + 1);
+        return milli <= (RESOURCES_MEMORY_BYTES_MAX >> shift) * 1000 ? (milli << shift) / 1000 : 0;
+    }
+    if (!rest || rest[0])
+        return 0;
+    return strcmp(item->name, RESOURCES_CPU) == 0 ? milli : milli % 1000 ? 0 : milli / 1000;
+}
+
+const char *resources_parse(const char *name, const char *amount, struct resources_item *ret_item)
+{
+    struct resources_item item = {0};
+    if (strlen(name) >= sizeof item.name || !name_is_valid(bytes_of_text(name)))
+        return "a resource is called slots, cpu, memory, or by up to 15 letters and digits, like gpu";
+    memcpy(item.name, name, strlen(name));
+    item.amount = read_amount(&item, amount);
+    if (item.amount && item.amount <= most_of(&item)) {
+        *ret_item = item;
+        return NULL;
+    }
+    _Static_assert(LIMIT_RUNNING_COUNT_MAX == 1024 && RESOURCES_AMOUNT_MAX == 10000000, "as people are told");
+    if (strcmp(name, RESOURCES_SLOTS) == 0)
+        return "slots are a whole number from 1 to 1024";
+    if (strcmp(name, RESOURCES_CPU) == 0)
+        return "cpu is a number of cores from 0.001 to 10000, like 0.5";
+    return is_memory(&item) ? "memory is a size from 1 to 64T, like 64M or 1.5G"
+                            : "an amount is a whole number from 1 to 10000000";
+}
+
+static void print_memory(uint64_t bytes, bool is_short, char out[RESOURCES_TEXT_ROOM])
+{
+    int power = 0;
+    while (UNITS[power] && bytes >> 10 * (power + 1) &&
+           (is_short || bytes % (UINT64_C(1) << 10 * (power + 1)) == 0))
+        power++;
+    uint64_t tenths = 10 * bytes >> 10 * power;
+    int size = snprintf(out, RESOURCES_TEXT_ROOM, "%llu", (unsigned long long)(tenths / 10));
+    if (tenths % 10 && tenths < 100)
+        size += snprintf(out + size, RESOURCES_TEXT_ROOM - (size_t)size, ".%u", (unsigned)(tenths % 10));
+    if (power)
+        snprintf(out + size, RESOURCES_TEXT_ROOM - (size_t)size, "%c", UNITS[power - 1]);
+}
+
+void resources_print(const struct resources_item *item, bool is_short, char out[RESOURCES_TEXT_ROOM])
+{
+    if (is_memory(item))
+        print_memory(item->amount, is_short, out);
+    else if (strcmp(item->name, RESOURCES_CPU) == 0)
+        snprintf(out, RESOURCES_TEXT_ROOM, "%.9g", (double)item->amount / 1000);
+    else
+        snprintf(out, RESOURCES_TEXT_ROOM, "%llu", (unsigned long long)item->amount);
+}
