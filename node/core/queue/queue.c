@@ -1,0 +1,406 @@
+#include "node/core/queue/queue.h"
+
+#include "proto/limits.h"
+#include "proto/sorted.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { PASS_COUNT_MAX = 32 }; // lanes that are gone past in search of something that fits
+
+// --- amounts ---
+
+struct kinds { // from, and up to before
+    int first, end;
+};
+static const struct kinds SHARED = {QUEUE_SLOTS, QUEUE_PROCESSES}; // taken only while a run runs
+static const struct kinds HELD = {QUEUE_PROCESSES, QUEUE_KIND_COUNT};
+
+static bool fits(const struct queue_amounts *free, const struct queue_entry *entry, struct kinds kinds)
+{
+    const struct queue_amounts *demand = &entry->lane->demand;
+    for (int i = kinds.first; i < kinds.end; i++)
+        if (demand->of[i] && demand->of[i] > free->of[i])
+            return false;
+    return true;
+}
+
+static void take(struct queue_amounts *free, const struct queue_entry *entry, struct kinds kinds, int times)
+{
+    for (int i = kinds.first; i < kinds.end; i++)
+        free->of[i] -= times * entry->lane->demand.of[i];
+}
+
+static struct queue_amounts amounts_of(const struct queue *queue, const struct resources *demand)
+{
+    struct queue_amounts amounts = {.of = {[QUEUE_SLOTS] = 1, [QUEUE_PROCESSES] = 1}};
+    for (size_t i = 0; i < demand->count; i++)
+        for (int kind = 0; kind < QUEUE_KIND_COUNT; kind++)
+            if (strcmp(queue->names[kind], demand->items[i].name) == 0)
+                amounts.of[kind] = MIN_OF((int64_t)demand->items[i].amount, queue->capacity.of[kind]);
+    return amounts;
+}
+
+// --- lanes ---
+
+static int compare_keys(const struct queue_key *a, const struct queue_key *b)
+{
+    if (a->rank != b->rank)
+        return a->rank < b->rank ? -1 : 1;
+    return (a->serial > b->serial) - (a->serial < b->serial);
+}
+
+static int compare_entry(const struct tree_node *node, const void *key)
+{
+    return compare_keys(&((const struct queue_entry *)(const void *)node)->key, key);
+}
+
+static struct queue_lane *lane_of(struct queue *queue, const struct queue_amounts *demand)
+{
+    for (size_t i = 0; i < queue->lane_count; i++)
+        if (memcmp(&queue->lanes[i]->demand, demand, sizeof *demand) == 0)
+            return queue->lanes[i];
+    struct queue_lane *lane = base_alloc(1, sizeof *lane);
+    lane->demand = *demand;
+    tree_init(&lane->waiting, compare_entry);
+    tree_init(&lane->frozen, compare_entry);
+    for (int i = 0; i < QUEUE_KIND_COUNT; i++)
+        if (demand->of[i] && i != QUEUE_PROCESSES)
+            lane->share_ppm += (uint64_t)(1e6 * (double)demand->of[i] / (double)queue->capacity.of[i] + 0.5);
+    *APPEND(queue->lanes, queue->lane_count, queue->lane_capacity) = lane;
+    return lane;
+}
+
+static void leave_lane(struct queue *queue, struct queue_lane *lane)
+{
+    size_t at = 0;
+    if (--lane->entry_count)
+        return;
+    while (queue->lanes[at] != lane)
+        at++;
+    queue->lanes[at] = queue->lanes[--queue->lane_count];
+    free(lane);
+}
+
+// The first in line after `last`. With `of_lanes`, of those that are the first of their trees.
+static struct queue_entry *find_after(const struct queue *queue, const struct queue_entry *last,
+                                      bool of_lanes)
+{
+    struct queue_entry *first = NULL;
+    for (size_t i = 0; i < 2 * queue->lane_count; i++) {
+        const struct tree *tree = i % 2 ? &queue->lanes[i / 2]->frozen : &queue->lanes[i / 2]->waiting;
+        struct queue_entry *entry =
+            last && !of_lanes ? tree_find_after(tree, &last->key) : tree_find_first(tree);
+        if (entry && (!last || compare_keys(&entry->key, &last->key) > 0) &&
+            (!first || compare_keys(&entry->key, &first->key) < 0))
+            first = entry;
+    }
+    return first;
+}
+
+const struct queue_entry *queue_find_after(const struct queue *queue, const struct queue_entry *last)
+{
+    return find_after(queue, last, false);
+}
+
+// --- states: an entry is put where its state says and takes what that needs, or the reverse ---
+
+static void put_in(struct queue *queue, struct queue_entry *entry)
+{
+    queue->look_ms = 0;
+    if (entry->state == QUEUE_WAITING) {
+        tree_add(&entry->lane->waiting, &entry->by_key, &entry->key);
+        queue->waiting_count++;
+        return;
+    }
+    take(&queue->free, entry, HELD, 1);
+    if (entry->state == QUEUE_FROZEN) {
+        tree_add(&entry->lane->frozen, &entry->by_key, &entry->key);
+        queue->frozen_count++;
+        return;
+    }
+    take(&queue->free, entry, SHARED, 1);
+    *APPEND(queue->running, queue->running_count, queue->running_capacity) = entry;
+}
+
+static void take_out(struct queue *queue, struct queue_entry *entry)
+{
+    size_t at = 0;
+    queue->look_ms = 0;
+    if (entry->state != QUEUE_WAITING)
+        take(&queue->free, entry, HELD, -1);
+    if (entry->state != QUEUE_RUNNING) {
+        bool waits = entry->state == QUEUE_WAITING;
+        const void *removed = tree_remove(waits ? &entry->lane->waiting : &entry->lane->frozen, &entry->key);
+        assert(removed == entry);
+        --*(waits ? &queue->waiting_count : &queue->frozen_count);
+        return;
+    }
+    take(&queue->free, entry, SHARED, -1);
+    while (queue->running[at] != entry)
+        at++;
+    SORTED_REMOVE(queue->running, queue->running_count, at);
+}
+
+static struct discipline_moment moment_of(const struct queue *queue, const struct queue_entry *entry,
+                                          uint64_t now_ms)
+{
+    return (struct discipline_moment){now_ms, queue->choice.span_ms, queue->ticket, entry->lane->share_ppm};
+}
+
+static int64_t rank_of(const struct queue *queue, const struct queue_entry *entry, uint64_t now_ms)
+{
+    const struct discipline_moment moment = moment_of(queue, entry, now_ms);
+    return entry->is_hurried ? INT64_MIN : queue->choice.discipline->rank(entry, &moment);
+}
+
+static void move(struct queue *queue, struct queue_entry *entry, enum queue_state state, uint64_t now_ms)
+{
+    assert(state == QUEUE_RUNNING ? entry->state != QUEUE_RUNNING
+                                  : state == QUEUE_FROZEN && entry->state == QUEUE_RUNNING);
+    take_out(queue, entry);
+    entry->waited_ms = queue_entry_spent_ms(entry, QUEUE_WAITING, now_ms);
+    entry->ran_ms = queue_entry_spent_ms(entry, QUEUE_RUNNING, now_ms);
+    entry->frozen_ms = queue_entry_spent_ms(entry, QUEUE_FROZEN, now_ms);
+    entry->state = state;
+    entry->since_ms = now_ms;
+    queue->ticket++;
+    if (state == QUEUE_FROZEN)
+        entry->key.rank = rank_of(queue, entry, now_ms);
+    put_in(queue, entry);
+}
+
+// --- what it is told ---
+
+void queue_init(struct queue *queue, const struct resources *capacity)
+{
+    int named = QUEUE_NAMED;
+    assert(capacity->count <= RESOURCES_COUNT_MAX);
+    *queue = (struct queue){.choice = discipline_default(),
+                            .names = {[QUEUE_SLOTS] = RESOURCES_SLOTS, [QUEUE_CPU] = RESOURCES_CPU},
+                            .look_ms = UINT64_MAX};
+    for (size_t i = 0; i < capacity->count; i++) {
+        const char *name = capacity->items[i].name;
+        if (strcmp(name, RESOURCES_SLOTS) != 0 && strcmp(name, RESOURCES_CPU) != 0)
+            memcpy(queue->names[named++], name, RESOURCES_NAME_ROOM);
+    }
+    for (int i = 0; i < named; i++)
+        queue->capacity.of[i] = (int64_t)resources_capacity(capacity, queue->names[i]);
+    queue->capacity.of[QUEUE_PROCESSES] = LIMIT_RUNNING_COUNT_MAX;
+    queue->free = queue->capacity;
+}
+
+void queue_init_like(struct queue *queue, const struct queue *of)
+{
+    *queue = (struct queue){
+        .choice = of->choice, .capacity = of->capacity, .free = of->capacity, .ticket = of->ticket};
+    memcpy(queue->names, of->names, sizeof queue->names);
+}
+
+void queue_deinit(struct queue *queue)
+{
+    for (size_t i = 0; i < queue->running_count; i++)
+        free(queue->running[i]);
+    for (size_t i = 0; i < queue->lane_count; i++) {
+        for (void *entry; (entry = tree_take_any(&queue->lanes[i]->waiting)) ||
+                          (entry = tree_take_any(&queue->lanes[i]->frozen));)
+            free(entry);
+        free(queue->lanes[i]);
+    }
+    free(queue->running);
+    free(queue->lanes);
+    *queue = (struct queue){0};
+}
+
+static int compare_serials(const void *a, const void *b)
+{
+    uint64_t left = (*(struct queue_entry *const *)a)->key.serial,
+             right = (*(struct queue_entry *const *)b)->key.serial;
+    return (left > right) - (left < right);
+}
+
+// All get in line anew, in the order in which they came.
+void queue_set_discipline(struct queue *queue, const struct discipline_choice *choice, uint64_t now_ms)
+{
+    size_t count = queue->waiting_count + queue->frozen_count;
+    struct queue_entry **entries = base_alloc(count + 1, sizeof *entries);
+    queue->choice = *choice;
+    queue->look_ms = 0;
+    for (size_t i = 0; i < count; i++)
+        take_out(queue, entries[i] = find_after(queue, NULL, true));
+    qsort(entries, count, sizeof *entries, compare_serials);
+    for (size_t i = 0; i < count; i++) {
+        queue->ticket++;
+        entries[i]->key.rank = rank_of(queue, entries[i], now_ms);
+        put_in(queue, entries[i]);
+    }
+    free(entries);
+}
+
+void queue_set_processes(struct queue *queue, uint32_t count)
+{
+    queue->free.of[QUEUE_PROCESSES] += (int64_t)count - queue->capacity.of[QUEUE_PROCESSES];
+    queue->capacity.of[QUEUE_PROCESSES] = count;
+    queue->look_ms = 0;
+}
+
+struct queue_entry *queue_add(struct queue *queue, const struct queue_wish *wish,
+                              const struct resources *demand, uint64_t now_ms)
+{
+    const struct queue_amounts amounts = amounts_of(queue, demand);
+    struct queue_entry *entry = base_alloc(1, sizeof *entry);
+    assert(wish->priority <= 100);
+    *entry = (struct queue_entry){.key.serial = ++queue->ticket,
+                                  .lane = lane_of(queue, &amounts),
+                                  .wish = *wish,
+                                  .since_ms = now_ms,
+                                  .ready_ms = now_ms};
+    entry->lane->entry_count++;
+    entry->key.rank = rank_of(queue, entry, now_ms);
+    put_in(queue, entry);
+    return entry;
+}
+
+struct queue_entry *queue_add_like(struct queue *queue, const struct queue_entry *of)
+{
+    struct queue_entry *entry = base_copy(of, sizeof *of);
+    entry->lane = lane_of(queue, &of->lane->demand);
+    entry->lane->entry_count++;
+    put_in(queue, entry);
+    return entry;
+}
+
+void queue_adopt(struct queue *queue, struct queue_entry *entry, uint64_t ran_ms, uint64_t now_ms)
+{
+    assert(entry->state == QUEUE_WAITING);
+    move(queue, entry, QUEUE_RUNNING, now_ms);
+    entry->ran_ms = ran_ms;
+}
+
+void queue_hurry(struct queue *queue, struct queue_entry *entry)
+{
+    assert(entry->state == QUEUE_FROZEN);
+    take_out(queue, entry);
+    entry->is_hurried = true;
+    entry->key.rank = INT64_MIN;
+    put_in(queue, entry);
+}
+
+void queue_remove(struct queue *queue, struct queue_entry *entry)
+{
+    take_out(queue, entry);
+    leave_lane(queue, entry->lane);
+    free(entry);
+}
+
+size_t queue_list_used(const struct queue *queue, struct resources_item out[QUEUE_KIND_COUNT])
+{
+    size_t count = 0;
+    for (int i = 0; i < QUEUE_KIND_COUNT; i++) {
+        if (!queue->names[i][0] || queue->free.of[i] == queue->capacity.of[i])
+            continue;
+        memcpy(out[count].name, queue->names[i], RESOURCES_NAME_ROOM);
+        out[count++].amount =
+            (uint64_t)MIN_OF(queue->capacity.of[i] - queue->free.of[i], queue->capacity.of[i]);
+    }
+    return count;
+}
+
+// --- moves ---
+
+static bool is_preemptible(const struct queue *queue, const struct queue_entry *entry)
+{
+    const struct discipline *discipline = queue->choice.discipline;
+    return discipline->yield_ms && !entry->is_hurried &&
+           (entry->wish.preemptible ? entry->wish.preemptible == DEFINITION_PREEMPTIBLE_YES
+                                    : discipline->freezes_unasked);
+}
+
+struct victim {
+    struct queue_entry *entry; // NULL: none
+    uint64_t yield_ms;
+    int64_t rank;
+};
+
+// The first to be frozen of those that make room for `waiting` by now (NULL: of all that may be frozen).
+// What they would give back together is added to `free`.
+static struct victim find_victim(struct queue *queue, const struct queue_entry *waiting, uint64_t now_ms,
+                                 struct queue_amounts *free)
+{
+    struct victim first = {0};
+    for (size_t i = 0; i < queue->running_count; i++) {
+        struct victim next = {.entry = queue->running[i]};
+        if (!is_preemptible(queue, next.entry))
+            continue;
+        const struct discipline_moment moment = moment_of(queue, next.entry, now_ms);
+        next.yield_ms = waiting ? queue->choice.discipline->yield_ms(next.entry, waiting, &moment) : 0;
+        if (next.yield_ms > now_ms) {
+            queue->look_ms = MIN_OF(queue->look_ms, next.yield_ms);
+            continue;
+        }
+        take(free, next.entry, SHARED, -1);
+        next.rank = rank_of(queue, next.entry, now_ms);
+        if (!first.entry || next.yield_ms < first.yield_ms ||
+            (next.yield_ms == first.yield_ms && next.rank > first.rank))
+            first = next;
+    }
+    return first;
+}
+
+// Its slice was over when it was over, however late that was seen: so slices that began together end so.
+static enum queue_move freeze(struct queue *queue, const struct victim *victim, uint64_t now_ms,
+                              struct queue_entry **ret_entry)
+{
+    move(queue, victim->entry, QUEUE_FROZEN, now_ms);
+    victim->entry->ready_ms = victim->yield_ms ? victim->yield_ms : now_ms;
+    *ret_entry = victim->entry;
+    return QUEUE_FREEZE;
+}
+
+// `free` is what those before it in line leave. Without a move, what this one waits for is taken from it.
+static enum queue_move try_entry(struct queue *queue, struct queue_entry *entry, uint64_t now_ms,
+                                 struct queue_amounts *free, struct queue_entry **ret_entry)
+{
+    bool is_new = entry->state == QUEUE_WAITING, has_held = !is_new || fits(free, entry, HELD);
+    if (has_held && fits(free, entry, SHARED)) {
+        move(queue, entry, QUEUE_RUNNING, now_ms);
+        *ret_entry = entry;
+        return is_new ? QUEUE_START : QUEUE_THAW;
+    }
+    if (has_held && queue->choice.discipline->yield_ms) {
+        struct queue_amounts freed = *free;
+        const struct victim victim = find_victim(queue, entry, now_ms, &freed);
+        if (victim.entry && fits(&freed, entry, SHARED))
+            return freeze(queue, &victim, now_ms, ret_entry);
+    }
+    // Were a slot kept for one that waits for what a frozen run holds, neither would ever go on.
+    take(free, entry, SHARED, has_held);
+    take(free, entry, HELD, is_new);
+    return QUEUE_NONE;
+}
+
+enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_entry **ret_entry)
+{
+    struct queue_amounts free = queue->free;
+    struct queue_entry *entry = NULL;
+    if (now_ms < queue->look_ms)
+        return QUEUE_NONE;
+    queue->look_ms = UINT64_MAX;
+    if (free.of[QUEUE_SLOTS] < 0 || free.of[QUEUE_CPU] < 0) {
+        const struct victim victim = find_victim(queue, NULL, now_ms, &free);
+        if (victim.entry)
+            return freeze(queue, &victim, now_ms, ret_entry);
+    }
+    for (int passed = 0; passed < PASS_COUNT_MAX && (entry = find_after(queue, entry, true)); passed++) {
+        enum queue_move made = try_entry(queue, entry, now_ms, &free, ret_entry);
+        if (made != QUEUE_NONE)
+            return made;
+    }
+    // So many wait for what frozen runs hold that none of those was looked at.
+    for (size_t i = 0; !queue->running_count && i < queue->lane_count; i++)
+        if ((entry = tree_find_first(&queue->lanes[i]->frozen))) {
+            free = queue->free;
+            return try_entry(queue, entry, now_ms, &free, ret_entry);
+        }
+    return QUEUE_NONE;
+}
