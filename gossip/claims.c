@@ -59,6 +59,13 @@ static void keep_addresses(struct members_node *node, const struct member_alive 
     node->address_count = alive->address_count;
 }
 
+static void keep_capacity(struct members_node *node, const struct resources *capacity)
+{
+    size_t size = capacity->count * sizeof *capacity->items;
+    free((void *)(uintptr_t)node->capacity.items);
+    node->capacity = (struct resources){size ? base_copy(capacity->items, size) : NULL, capacity->count};
+}
+
 // A process that trusts its clock again, or has found a time source, has had it set, and one that has just
 // begun may have: what was measured before says nothing any more, nor does an answer that is on its way.
 static void forget_clock(struct members_node *node, const struct member_alive *alive, uint64_t now_ms)
@@ -81,6 +88,7 @@ static void take_alive(struct members *members, struct members_node *node, const
     node->has_instance = true;
     node->probe_interval_ms = alive->probe_interval_ms;
     node->slots = alive->slots;
+    keep_capacity(node, &alive->capacity);
     node->takes_work = alive->takes_work;
     node->clock_trusted = alive->clock_trusted;
     node->clock_doubted = false;

@@ -25,6 +25,7 @@ static void node_free(struct members_node *node)
     members_drop_accusations(node);
     buffer_deinit(&node->record);
     free(node->addresses);
+    free((void *)(uintptr_t)node->capacity.items);
     free(node);
 }
 

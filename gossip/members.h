@@ -60,6 +60,7 @@ struct members_node {
     uint64_t moves; // how often it gave up an address it had told of
     uint32_t probe_interval_ms;
     uint32_t slots;
+    struct resources capacity; // owned
     bool takes_work;
     bool clock_trusted;
     bool clock_kept;         // right, by a time source

@@ -241,6 +241,13 @@ static struct hash definition_hash(const char *tag, const struct definition *def
     return hash;
 }
 
+uint32_t definition_parallel_count(const struct definition *definition)
+{
+    if (definition->max_parallel)
+        return definition->max_parallel;
+    return definition->busy == DEFINITION_BUSY_ALLOW ? LIMIT_PARALLEL_COUNT_MAX : 1;
+}
+
 void definition_set_version(struct definition *definition, const struct definition *of)
 {
     definition->life = of->life;

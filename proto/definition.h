@@ -164,6 +164,8 @@ enum {
 int definition_decode(struct bytes body, struct arena *arena, struct definition *ret) WARN_UNUSED;
 void definition_encode(const struct definition *definition, struct buffer *out);
 
+uint32_t definition_parallel_count(const struct definition *definition); // of its runs on one node, at most
+
 // Copies life, versions, stamps and base: all but the specification.
 void definition_set_version(struct definition *definition, const struct definition *of);
 // The specification without life, versions, stamps and base: equal specifications mean "nothing to do" for

@@ -91,7 +91,7 @@ enum definition_preemptible {
           "when the run before goes on (default: skip; queue what happens)", {"skip", DEFINITION_BUSY_SKIP}, \
           {"queue", DEFINITION_BUSY_QUEUE}, {"replace", DEFINITION_BUSY_REPLACE},                            \
           {"allow", DEFINITION_BUSY_ALLOW})                                                                  \
-    FIELD(67, COUNT, max_parallel, 64, "max_parallel", HOW, "max-parallel", "N",                             \
+    FIELD(67, COUNT, max_parallel, LIMIT_PARALLEL_COUNT_MAX, "max_parallel", HOW, "max-parallel", "N",       \
           "so many runs of it may go on at once before it is busy (default 1)", NO_WORDS)                    \
     FIELD(62, LEVEL, priority, 100, "priority", HOW, "priority", "0-100",                                    \
           "the higher goes first where runs wait for their turn (default 50)", NO_WORDS)                     \

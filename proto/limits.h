@@ -71,6 +71,7 @@ enum {
     LIMIT_LOG_SEGMENT_SIZE_MAX = 16 * 1024,
     LIMIT_RUNNING_COUNT_MAX = 1024,
     LIMIT_OPEN_COUNT_MAX = 8 * LIMIT_RUNNING_COUNT_MAX, // runs that go on, and ends that are not durable yet
+    LIMIT_PARALLEL_COUNT_MAX = 64,                      // runs of one job on one node
     LIMIT_ATTEMPT_MAX = 64,
     LIMIT_RETRY_COUNT_MAX = LIMIT_ATTEMPT_MAX - 3, // beside the first attempt and two reruns
 

@@ -164,11 +164,14 @@ struct message_taken {
 int message_taken_decode(struct bytes body, struct arena *arena, struct message_taken *ret) WARN_UNUSED;
 size_t message_taken_encode(const struct message_taken_job *jobs, size_t count, struct buffer *out);
 
-enum { MESSAGE_ASK_LATEST = 0xff }; // how the jobs that the asked node sees to went last
+enum {
+    MESSAGE_ASK_QUEUE = 0xfe,  // what runs and waits there; told in one message
+    MESSAGE_ASK_LATEST = 0xff, // how the jobs that the asked node sees to went last
+};
 
 struct message_ask {
     uint64_t number; // the asker's
-    uint8_t kind;    // enum effect_query_kind, or MESSAGE_ASK_LATEST
+    uint8_t kind;    // enum effect_query_kind, or MESSAGE_ASK_...
     char job[NAME_JOB_ROOM];
     char run_prefix[2 * RUN_ID_SIZE + 1];
     struct run_id run;
@@ -199,7 +202,7 @@ struct message_latest { // how a job went last
 struct message_told {
     uint64_t number;
     bool done;                     // no more rows for this question
-    struct message_list envelopes; // ledger records
+    struct message_list envelopes; // ledger records; of a queue: replies (proto/control.h)
     struct message_story *stories; // in the arena
     size_t story_count;
     const struct run_id *live; // runs that live on the teller now (with done)

@@ -106,6 +106,16 @@ const char *resources_parse(const char *name, const char *amount, struct resourc
                             : "an amount is a whole number from 1 to 10000000";
 }
 
+const char *resources_parse_pair(const char *text, struct resources_item *ret_item)
+{
+    const char *equals = strchr(text, '=');
+    char name[2 * RESOURCES_NAME_ROOM] = "";
+    if (!equals)
+        return "write a name and an amount, like gpu=1";
+    memcpy(name, text, MIN_OF((size_t)(equals - text), sizeof name - 1));
+    return resources_parse(name, equals + 1, ret_item);
+}
+
 static void print_memory(uint64_t bytes, bool is_short, char out[RESOURCES_TEXT_ROOM])
 {
     int power = 0;

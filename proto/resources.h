@@ -47,6 +47,7 @@ const struct resources_item *resources_find_lack(const struct resources *capacit
 
 // "gpu" and "2", "cpu" and "0.5", "memory" and "64M". NULL, or what belongs there.
 const char *resources_parse(const char *name, const char *amount, struct resources_item *ret_item);
+const char *resources_parse_pair(const char *text, struct resources_item *ret_item); // "gpu=2"
 // The amount as it is read. `is_short`: memory may be rounded, as people want it in a table.
 void resources_print(const struct resources_item *item, bool is_short, char out[RESOURCES_TEXT_ROOM]);
 

@@ -40,6 +40,11 @@ static const struct command_option AGENT[] = {
     {"seed", "HOST:PORT", true, "where another node is, for when the others have moved; a name is best"},
     {"no-beacon", NULL, false, "never call out to the local network when the others are lost"},
     {"policy", "FILE", false, "what jobs may do here, beside /etc/katydid/policy"},
+    {"slots", "N", false, "how many runs may go on here at once (default 4 for each core)"},
+    {"resource", "K=V", true,
+     "what it has for runs, like gpu=1; cpu=2 or memory=1G instead of what is found"},
+    {"queue", "DISCIPLINE", false,
+     "the order of waiting runs here, instead of that of the fleet; see help queue"},
 };
 
 static const struct command_option INVITE[] = {

@@ -146,6 +146,11 @@ static void boot(struct core *core, const struct event_boot *boot)
     self->address_count = MIN_OF(boot->address_count, (size_t)LIMIT_ADDRESS_COUNT_MAX);
     for (size_t i = 0; i < self->address_count; i++)
         self->addresses[i] = boot->addresses[i];
+    self->capacity =
+        (struct resources){self->resources, MIN_OF(boot->capacity.count, COUNT_OF(self->resources))};
+    for (size_t i = 0; i < self->capacity.count; i++)
+        self->resources[i] = boot->capacity.items[i];
+    dispatch_begin(&core->schedule, boot->discipline);
     self->confined = boot->confined;
     snprintf(self->confined_text, sizeof self->confined_text, "%s", boot->confined_text);
     snprintf(self->version, sizeof self->version, "%s", boot->version);
@@ -249,6 +254,7 @@ static void slots_changed(struct core *core, uint16_t slots)
 {
     bool is_news = !core->self.slots != !slots;
     core->self.slots = slots;
+    queue_set_processes(&core->jobs.queue, slots);
     if (!is_news || !core->self.is_ready)
         return;
     story_add(&core->self, NULL, NULL,
@@ -398,6 +404,7 @@ static void keep_house(struct core *core)
     twin_tick(core);
     past_tick(&core->intake);
     orders_tick(&core->schedule);
+    dispatch_keep_house(&core->schedule);
     core->house = (struct core_house){.left_count = core->jobs.count};
     keep_jobs(core);
     if (core->self.now_ms / CORE_HOUSEKEEPING_MS % 60 == 0) {
@@ -543,6 +550,7 @@ static void tick(struct core *core)
         keep_jobs(core);
     else if (core->self.table.pruning)
         prune(core);
+    dispatch_run(&core->schedule);
 }
 
 void core_step(struct core *core, const struct event *event)
@@ -586,6 +594,7 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     if (core->house.left_count || core->self.table.pruning || ends_has_news(&core->causes))
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);
     *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(core->housekeeping_ms, runs_deadline_ms(&core->runs)));
+    *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.look_ms, core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, causes_deadline_ms(&core->causes));
     *ret_now_ms = MIN_OF(*ret_now_ms, coalesce_deadline_ms(&core->runs));
     for (size_t i = 0; i < core->answers.count; i++)

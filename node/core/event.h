@@ -111,6 +111,8 @@ struct event_boot {
     int64_t built_ms;            // wall time at which this program was made; 0: nobody knows
     const struct address *seeds; // where others were last reached
     size_t seed_count;
+    struct resources capacity;
+    const char *discipline; // of the queue of this node, as discipline_parse takes it; NULL: the fleet's
 };
 
 struct event {

@@ -26,6 +26,20 @@ static bool add(const struct list *list, const char *text, struct daemon_options
     return true;
 }
 
+// What is no list of addresses. A person's words were checked by `agent`. False: it is none of these.
+static bool read_other(const char *option, const char *text, struct daemon_options *options)
+{
+    if (strcmp(option, "--beacon") == 0)
+        options->has_no_beacon = strcmp(text, "no") == 0;
+    else if (strcmp(option, "--queue") == 0)
+        options->discipline = text;
+    else if (strcmp(option, "--resource") == 0 && options->resource_count < RESOURCES_COUNT_MAX)
+        return !resources_parse_pair(text, &options->resources[options->resource_count++]);
+    else
+        return false;
+    return true;
+}
+
 bool daemon_options_parse(const char *const *words, size_t count, struct daemon_options *options)
 {
     *options = (struct daemon_options){0};
@@ -39,10 +53,8 @@ bool daemon_options_parse(const char *const *words, size_t count, struct daemon_
         for (size_t k = 0; k < COUNT_OF(lists); k++)
             if (strcmp(words[i], lists[k].option) == 0)
                 list = &lists[k];
-        if (strcmp(words[i], "--beacon") == 0 && i + 1 < count) {
-            options->has_no_beacon = strcmp(words[i + 1], "no") == 0;
+        if (i + 1 < count && read_other(words[i], words[i + 1], options))
             continue;
-        }
         if (!list || i + 1 == count) {
             snprintf(options->why, sizeof options->why, "the network process does not know the option %.100s",
                      words[i]);

@@ -3,13 +3,17 @@
 #define NODE_IO_DAEMON_OPTIONS_H
 
 #include "node/io/listen.h"
+#include "proto/resources.h"
 
 struct daemon_options {
     struct listen_wish wish;
     struct address seeds[LIMIT_ADDRESS_COUNT_MAX];
     size_t seed_count;
     bool has_no_beacon;
-    char why[256]; // one line for people when they are refused
+    struct resources_item resources[RESOURCES_COUNT_MAX];
+    size_t resource_count;
+    const char *discipline; // one of the words; NULL: none
+    char why[256];          // one line for people when they are refused
 };
 
 // `words` begin with the first option.

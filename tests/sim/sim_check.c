@@ -19,6 +19,7 @@
 #include "tests/sim/sim_job.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_node.h"
+#include "tests/sim/sim_queue.h"
 #include "tests/sim/sim_twin.h"
 
 #include <stdio.h>
@@ -203,6 +204,7 @@ void sim_check_stepped(struct sim *sim, struct sim_node *node)
     if (!node->core)
         return;
     note_twins(sim, node);
+    sim_queue_stepped(node);
     const struct effort *effort = &node->core->self.effort;
     sim->signature_count += effort->signatures;
     if (!sim_rule(sim, SIM_RULE_EFFORT,

@@ -179,6 +179,12 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .retry_growth_milli = job->retry_growth_milli,
                                     .time_limit_ms = job->time_limit_ms,
                                     .grace_ms = job->grace_ms,
+                                    .priority = job->priority ? job->priority + 1 : 0,
+                                    .length_ms = job->length_ms,
+                                    .wait_limit_ms = job->wait_limit_ms,
+                                    .preemptible = job->preemptible,
+                                    .demand = job->demand,
+                                    .max_parallel = job->max_parallel,
                                     .output_limit_bytes = job->output_limit_bytes,
                                     .keep_runs = job->keep_runs ? job->keep_runs : KEEP_RUNS};
     snprintf(definition.name, sizeof definition.name, "%s", job->name);

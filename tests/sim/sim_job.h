@@ -46,6 +46,11 @@ struct sim_job {
     uint32_t retry_growth_milli;
     uint64_t time_limit_ms, grace_ms, output_limit_bytes;
     uint32_t keep_runs; // 0: all
+    uint32_t priority;  // 1 to 100; 0: the default
+    uint64_t length_ms, wait_limit_ms;
+    enum definition_preemptible preemptible;
+    struct resources demand;
+    uint32_t max_parallel;
 };
 
 struct sim_version { // of a job's schedule, as far as the oracle minds

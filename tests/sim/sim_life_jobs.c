@@ -111,6 +111,21 @@ static void make_work(struct sim *sim, struct life_job *made)
         made->job.work[i] = made->words[i];
 }
 
+// There may be more work than room, and a life is too short for the usual limit.
+static void make_wishes(struct sim *sim, struct sim_job *job)
+{
+    static const struct resources_item demands[] = {{RESOURCES_SLOTS, 2}, {"gpu", 1}};
+    uint64_t choice = sim_random(sim, 6);
+    if (choice < 3)
+        job->demand = (struct resources){&demands[choice % 2], choice == 2 ? 2 : 1};
+    job->priority = (uint32_t)sim_random(sim, 101);
+    job->length_ms = sim_chance(sim, 300) ? sim_between(sim, 100, 20000) : 0;
+    job->preemptible = (enum definition_preemptible)sim_random(sim, 3);
+    job->max_parallel =
+        sim_chance(sim, 400) || job->busy == DEFINITION_BUSY_ALLOW ? (uint32_t)sim_between(sim, 1, 3) : 0;
+    job->wait_limit_ms = sim_between(sim, 1000, 30000);
+}
+
 void life_make_job(struct life *life, size_t index)
 {
     struct sim *sim = life->sim;
@@ -131,6 +146,8 @@ void life_make_job(struct life *life, size_t index)
     if (sim_chance(sim, 200))
         made->job.time_limit_ms = 1000 * sim_between(sim, 1, 10);
     made->job.grace_ms = 2000;
+    if (life->troubles & SIM_QUEUES)
+        make_wishes(sim, &made->job);
     if (made->job.spread == DEFINITION_SPREAD_ONE && !(life->troubles & SIM_LEAVES) && sim_chance(sim, 150)) {
         snprintf(made->node, sizeof made->node, "%s", life_some_node(life)->identity->name);
         made->job.node = made->node;

@@ -344,6 +344,8 @@ void sim_node_begin_network(struct sim_node *node)
                                         .confined_text = "",
                                         .version = "0.1.0",
                                         .built_ms = sim->start_wall_ms - BUILT_MS,
+                                        .capacity = node->capacity,
+                                        .discipline = node->discipline,
                                         .seeds = seeds,
                                         .seed_count = seed_count};
     memcpy(event.is.boot.datagram_secret, node->identity->datagram_secret.b,

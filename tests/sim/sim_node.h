@@ -38,8 +38,10 @@ struct sim_node {
     bool is_asleep;
     uint64_t asleep_ms; // in this boot, all sleeps together
     uint64_t asleep_since_ms;
-    int64_t wall_offset_ms; // what its clock shows beyond true time
-    bool has_time_source;   // which keeps it right
+    int64_t wall_offset_ms;    // what its clock shows beyond true time
+    bool has_time_source;      // which keeps it right
+    struct resources capacity; // borrowed; what its agent is started with
+    const char *discipline;
 
     // The network process.
     struct core *core; // owned; NULL: none runs

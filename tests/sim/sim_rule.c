@@ -31,6 +31,11 @@ const char *sim_rule_text(enum sim_rule rule)
         [SIM_RULE_EFFORT] = "no step works out so much that the others hear nothing for long",
         [SIM_RULE_ASIDE] = "who stands aside as a copy starts nothing, and remembers it",
         [SIM_RULE_TWINS] = "of two machines with one key one stands aside, and the fleet tells where",
+        [SIM_RULE_ROOM] = "what runs on a node takes no more than the node has",
+        [SIM_RULE_PARALLEL] = "no more runs of a job go on than it allows",
+        [SIM_RULE_PINNED] = "nothing is frozen that is not preemptible",
+        [SIM_RULE_THAWED] = "nothing stays frozen that the queue has not frozen",
+        [SIM_RULE_QUEUED] = "the queue holds all that waits or runs, no more, and never stands idle",
     };
     return texts[rule];
 }

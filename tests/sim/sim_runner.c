@@ -188,6 +188,7 @@ void sim_runner_network_died(struct sim_runner *runner)
     runner->parked_count = 0;
     for (size_t i = 0; i < runner->run_count; i++)
         runner->runs[i]->is_silent = true;
+    sim_runner_unfreeze_all(runner);
     sim_after(sim, runner->back_off_ms + sim_between(sim, FORK_MIN_MS, FORK_MAX_MS), fork_network, runner,
               runner->forks);
     runner->back_off_ms = MIN_OF(2 * runner->back_off_ms, (uint64_t)BACK_OFF_MAX_MS);

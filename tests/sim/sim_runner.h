@@ -49,6 +49,13 @@ struct sim_run { // also its line in the journal
     bool has_no_pipe;    // it was started by an earlier runner, or ended and said nothing
     bool is_undone;      // its due time lay ahead of the clock when a network process began: it comes again
     bool is_silent;      // its output is not handed over: no network process has the pipe
+    bool is_stopping;    // it was asked to end
+    uint64_t end_ms;     // true time; when it would end if it were not frozen any more than it was
+    uint64_t frozen_since_ms, frozen_ms; // 0: it is not; and how long it was before
+    uint64_t forks;                      // of the runner, when it began
+    struct hash job;                     // of its name and life
+    uint64_t slots, gpus;                // that it demands
+    bool is_pinned;                      // its job is not preemptible
     struct frame ended;
 };
 
@@ -109,6 +116,7 @@ size_t sim_runner_live_count(const struct sim_runner *runner);
 void sim_runner_begin(struct sim_runner *runner, const struct frame *start,
                       const struct definition *definition, const struct ledger_occurrence *occurrence);
 void sim_runner_signal(struct sim_runner *runner, const struct run_id *id, enum frame_signal action);
+void sim_runner_unfreeze_all(struct sim_runner *runner);
 void sim_runner_acknowledged(struct sim_runner *runner, const struct run_id *id);
 void sim_runner_kept(struct sim_runner *runner, const struct run_id *id, uint64_t bytes);
 void sim_runner_tell_runs(struct sim_runner *runner); // to a new network process

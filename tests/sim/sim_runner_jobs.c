@@ -1,6 +1,7 @@
 // sim_runner_jobs.c - the jobs a simulated runner runs: what they say, how they end, and the journal of it.
 #include "tests/sim/sim_check.h"
 #include "tests/sim/sim_node.h"
+#include "tests/sim/sim_queue.h"
 #include "tests/sim/sim_runner.h"
 
 #include <stdlib.h>
@@ -220,7 +221,8 @@ static void end(struct sim_runner *runner, struct sim_run *run)
                                 .ended_ms = sim_node_wall_ms(node),
                                 .status = run->end_status,
                                 .exit_code = run->end_exit,
-                                .signal = run->end_signal};
+                                .signal = run->end_signal,
+                                .frozen_ms = run->frozen_ms};
     mark(runner, false);
     sim_check_ended(node->sim, node, run);
     bool output_first = sim_chance(node->sim, 500);
@@ -261,6 +263,7 @@ void sim_runner_look(struct sim_runner *runner)
 static void end_after(struct sim_runner *runner, struct sim_run *run, uint64_t delay_ms)
 {
     run->end_number++;
+    run->end_ms = runner->node->sim->now_ms + delay_ms;
     sim_after(runner->node->sim, delay_ms, is_over, run,
               (uint64_t)runner->node->index << 32 | (uint32_t)run->end_number);
 }
@@ -279,11 +282,49 @@ static void plan_end(struct sim_runner *runner, struct sim_run *run, uint64_t fo
     end_after(runner, run, for_ms);
 }
 
+static void freeze(struct sim_runner *runner, struct sim_run *run)
+{
+    struct sim *sim = runner->node->sim;
+    if (run->frozen_since_ms || run->is_stopping)
+        return;
+    sim_say(sim, "%s: freezes %02x%02x", runner->node->identity->name, run->occurrence.b[0],
+            run->occurrence.b[1]);
+    run->frozen_since_ms = sim->now_ms;
+    run->end_number++;
+}
+
+static void unfreeze(struct sim_runner *runner, struct sim_run *run)
+{
+    struct sim *sim = runner->node->sim;
+    if (!run->frozen_since_ms || run->state != SIM_RUN_LIVE)
+        return;
+    sim_say(sim, "%s: thaws %02x%02x", runner->node->identity->name, run->occurrence.b[0],
+            run->occurrence.b[1]);
+    run->frozen_ms += sim->now_ms - run->frozen_since_ms;
+    end_after(runner, run, run->end_ms - MIN_OF(run->end_ms, run->frozen_since_ms));
+    run->frozen_since_ms = 0;
+}
+
+void sim_runner_unfreeze_all(struct sim_runner *runner)
+{
+    for (size_t i = runner->open; i < runner->run_count; i++)
+        unfreeze(runner, runner->runs[i]);
+}
+
 void sim_runner_signal(struct sim_runner *runner, const struct run_id *id, enum frame_signal action)
 {
     struct sim_run *run = find(runner, id);
-    if (!run || run->state != SIM_RUN_LIVE || action > FRAME_KILL)
+    if (!run || run->state != SIM_RUN_LIVE)
         return;
+    if (action == FRAME_STOP) {
+        sim_queue_frozen(runner->node, run);
+        freeze(runner, run);
+        return;
+    }
+    unfreeze(runner, run);
+    if (action == FRAME_CONTINUE)
+        return;
+    run->is_stopping = true;
     bool waits = run->work.is_deaf && action == FRAME_TERM;
     run->end_status = LEDGER_FAILED;
     run->end_exit = -1;
@@ -315,7 +356,13 @@ void sim_runner_begin(struct sim_runner *runner, const struct frame *frame,
         .pid = ++runner->pid,
         .started_wall_ms = sim_node_wall_ms(runner->node),
         .started_ms = sim->now_ms,
+        .forks = runner->forks,
+        .job = job_hash_of(occurrence->job, occurrence->life),
+        .slots = MAX_OF(resources_amount(&definition->demand, RESOURCES_SLOTS), UINT64_C(1)),
+        .gpus = resources_amount(&definition->demand, "gpu"),
+        .is_pinned = definition->preemptible == DEFINITION_PREEMPTIBLE_NO,
         .is_silent = true};
+    sim_queue_started(runner->node, run, definition);
     mark(runner, frame->start.trigger == FRAME_TRIGGER_ORDER);
     runner->node->started_count++;
     sim_check_started(sim, runner->node, run, occurrence);

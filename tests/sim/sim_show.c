@@ -34,7 +34,7 @@ static void show_job(const struct sim *sim, struct sim_node *node, const struct 
     if (job->row)
         owner_rank(&node->core->jobs, job, NULL, 0, &rank);
     fprintf(stderr,
-            "      %s: %s, epoch %llu of %s, promised %llu of %s, retry in %lld, %zu pending, %zu live, rank",
+            "      %s: %s, epoch %llu of %s, promised %llu of %s, retry in %lld, %zu pending, %u live, rank",
             job->name, roles[job->tenure.role], (unsigned long long)job->tenure.epoch.number,
             name_of(sim, &job->tenure.epoch.node), (unsigned long long)job->tenure.promised.number,
             name_of(sim, &job->tenure.promised.node),

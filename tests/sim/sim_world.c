@@ -14,7 +14,7 @@ const char *sim_trouble_text(size_t bit)
         "power cuts", "kills",          "network kills", "stops",        "sleeps",     "cuts",
         "loss",       "clock steps",    "full disks",    "broken disks", "drains",     "changes",
         "skew",       "joins",          "leaves",        "forgeries",    "lost zones", "lies",
-        "moves",      "restored disks", "false clocks",  "clones"};
+        "moves",      "restored disks", "false clocks",  "clones",       "queues"};
     return texts[bit];
 }
 
@@ -70,6 +70,8 @@ static void choose_troubles(struct life *life)
         life->troubles |= SIM_CLONES;
     if (sim->seed % 3 == 1)
         life->troubles |= SIM_FALSE_CLOCKS;
+    if (sim->seed % 5 >= 3)
+        life->troubles |= SIM_QUEUES;
     life->end_ms = sim_between(sim, LIFE_MIN_MS, LIFE_MAX_MS);
     life->joined_count = sim->node_count;
     if (life->troubles & SIM_JOINS && sim->node_count > 1)
@@ -86,6 +88,17 @@ static void choose_troubles(struct life *life)
     }
 }
 
+static void choose_queue(struct sim *sim, struct sim_node *node)
+{
+    static const char *const disciplines[] = {
+        NULL, "fifo", "priority:100ms", "sjf", "srtf", "round-robin:300ms", "round-robin:2s", "weighted"};
+    static const struct resources_item capacities[][2] = {{{RESOURCES_SLOTS, 2}, {"gpu", 1}},
+                                                          {{RESOURCES_SLOTS, 3}, {"gpu", 1}},
+                                                          {{RESOURCES_SLOTS, 4}, {"gpu", 2}}};
+    node->discipline = disciplines[sim_random(sim, COUNT_OF(disciplines))];
+    node->capacity = (struct resources){capacities[sim_random(sim, COUNT_OF(capacities))], 2};
+}
+
 static void begin(struct life *life, uint64_t seed)
 {
     uint64_t random = seed * 0x9e3779b97f4a7c15 + 1;
@@ -96,6 +109,8 @@ static void begin(struct life *life, uint64_t seed)
         sim->check->lag_ms = INT64_MAX / 4;
         sim->check->is_time_unknown = true;
     }
+    for (size_t i = 0; life->troubles & SIM_QUEUES && i < sim->node_count; i++)
+        choose_queue(sim, sim->nodes[i]);
     for (size_t i = 0; i < life->joined_count; i++) {
         if (life->troubles & SIM_SKEW)
             sim->nodes[i]->wall_offset_ms = (int64_t)sim_random(sim, 1600) - 800;

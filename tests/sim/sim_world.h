@@ -32,9 +32,10 @@ enum sim_trouble {
     // Machines come up hours to decades ahead or behind, or in 1970, and are set right a little later.
     SIM_FALSE_CLOCKS = 1 << 20,
     SIM_CLONES = 1 << 21, // a disk is copied to another machine, and both run until a person heals it
+    SIM_QUEUES = 1 << 22, // machines have few slots and a discipline each; jobs have priorities and demands
 };
 
-enum { SIM_TROUBLE_COUNT = 22 };
+enum { SIM_TROUBLE_COUNT = 23 };
 
 const char *sim_trouble_text(size_t bit);
 

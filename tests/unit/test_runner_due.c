@@ -435,7 +435,7 @@ static void a_busy_job_runs_once_at_a_time_unless_it_may_overlap(void **state)
     definition.busy = DEFINITION_BUSY_ALLOW;
     start = support_attack_define(runner, &definition);
     const int64_t due_ms = start.due_ms;
-    for (int i = 0; i < CHECK_ALLOW_COUNT_MAX; i++) {
+    for (int i = 0; i < LIMIT_PARALLEL_COUNT_MAX; i++) {
         start.due_ms = due_ms - (i % 50) * 1000;
         start.attempt = i < 50 ? 1 : 2;
         start.cause = FRAME_QUEUED;

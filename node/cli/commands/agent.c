@@ -7,11 +7,14 @@
 #include "node/cli/agent/place.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/print.h"
+#include "node/core/queue/discipline.h"
+#include "node/io/capacity.h"
 #include "node/io/runner/runner.h"
 
 struct words {
-    const char *items[2 * LIMIT_ADDRESS_COUNT_MAX + 2]; // options and their values
+    const char *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + 2)]; // options and their values
     size_t count;
+    char resources[RESOURCES_COUNT_MAX][RESOURCES_NAME_ROOM + RESOURCES_TEXT_ROOM];
 };
 
 static int add_listen(const struct command_line *line, struct words *words)
@@ -25,6 +28,55 @@ static int add_listen(const struct command_line *line, struct words *words)
             return print_usage("--listen %s: write a numeric address and a port, like 0.0.0.0:%d or [::]:%d",
                                text, OPTION_PORT_DEFAULT, OPTION_PORT_DEFAULT);
         words->items[words->count++] = "--listen";
+        words->items[words->count++] = text;
+    }
+    return COMMAND_DONE;
+}
+
+static int read_capacity(const struct command_line *line, struct resources_item *items, size_t *count)
+{
+    const char *text = command_line_find(line, "slots");
+    const char *why = text ? resources_parse(RESOURCES_SLOTS, text, &items[(*count)++]) : NULL;
+    if (why)
+        return print_usage("--slots %.40s: %s", text, why);
+    for (size_t i = 0; *count <= RESOURCES_COUNT_MAX && (text = command_line_find_nth(line, "resource", i));
+         i++) {
+        why = resources_parse_pair(text, &items[*count]);
+        if (!why && resources_amount(&(struct resources){items, *count}, items[*count].name))
+            why = "that one is given twice";
+        if (why)
+            return print_usage("--resource %.60s: %s", text, why);
+        ++*count;
+    }
+    capacity_fill(items, count);
+    return *count <= RESOURCES_COUNT_MAX
+               ? COMMAND_DONE
+               : print_usage("--resource: at most %d beside slots, cpu and memory", RESOURCES_COUNT_MAX - 3);
+}
+
+static int add_capacity(const struct command_line *line, struct words *words)
+{
+    struct resources_item items[RESOURCES_COUNT_MAX + 4];
+    size_t count = 0;
+    int status = read_capacity(line, items, &count);
+    for (size_t i = 0; status == COMMAND_DONE && i < count; i++) {
+        char amount[RESOURCES_TEXT_ROOM];
+        resources_print(&items[i], false, amount);
+        snprintf(words->resources[i], sizeof words->resources[i], "%.15s=%s", items[i].name, amount);
+        words->items[words->count++] = "--resource";
+        words->items[words->count++] = words->resources[i];
+    }
+    return status;
+}
+
+static int add_discipline(const struct command_line *line, struct words *words)
+{
+    struct discipline_choice choice;
+    const char *text = command_line_find(line, "queue"), *why = text ? discipline_parse(text, &choice) : NULL;
+    if (why)
+        return print_usage("--queue %.60s: %s", text, why);
+    if (text) {
+        words->items[words->count++] = "--queue";
         words->items[words->count++] = text;
     }
     return COMMAND_DONE;
@@ -55,6 +107,10 @@ int commands_agent(const struct command_line *line)
         .directory = directory, .policy_file = command_line_find(line, "policy"), .build = KATYDID_VERSION};
     struct places_wish *places = &options.places;
     int status = add_listen(line, &words);
+    if (status == COMMAND_DONE)
+        status = add_capacity(line, &words);
+    if (status == COMMAND_DONE)
+        status = add_discipline(line, &words);
     if (status == COMMAND_DONE)
         status = read_places(line, "advertise", places->advertise, &places->advertise_count);
     if (status == COMMAND_DONE)

@@ -41,6 +41,7 @@ static const struct {
     [CONTROL_DRAIN] = {api_drain, NULL},
     [CONTROL_LEAVE] = {api_leave, NULL},
     [CONTROL_REJOIN] = {api_rejoin, NULL},
+    [CONTROL_QUEUE] = {api_queue, api_queue_done},
 };
 
 void api_request(struct api *api, uint64_t client, const struct control_request *request)

@@ -18,6 +18,7 @@ struct intake;
 struct jobs;
 struct ledger;
 struct message_latest;
+struct message_list;
 struct net;
 struct runs;
 struct self;
@@ -84,6 +85,13 @@ void api_part_history(const struct api *api, struct answer *answer);
 void api_logs(struct api *api, uint64_t client, const struct control_request *request);
 void api_logs_more(struct api *api, struct answer *answer);
 void api_logs_done(struct api *api, struct answer *answer);
+
+// api_queue.c
+void api_queue(struct api *api, uint64_t client, const struct control_request *request);
+// What a node told of its queue is passed on. False: that was not the question.
+bool api_queue_told(struct api *api, uint64_t query, const struct message_list *replies,
+                    const struct node_id *from);
+void api_queue_done(struct api *api, struct answer *answer);
 
 // api_why.c
 void api_why(struct api *api, uint64_t client, const struct control_request *request);

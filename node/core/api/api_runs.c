@@ -134,6 +134,7 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
     row.exit_code = run->exit_code;
     row.signal = run->signal;
     row.output_bytes = run->output_bytes;
+    row.usage = run->usage;
     if (row.status == LEDGER_OPEN && is_lost_for_good(api, due, run)) {
         row.status = LEDGER_LOST;
         row.reason = "its machine was expelled before it said what became of it";

@@ -23,7 +23,7 @@ static void count_jobs(const struct api *api, struct control_status *status)
         status->jobs_paused += job->is_paused;
         status->jobs_owned += job->tenure.role == TENURE_OWNER;
         for (size_t k = 0; k < job->pending_count; k++)
-            status->queued += job->pending[k].cause == FRAME_QUEUED;
+            status->queued += job->pending[k].cause == FRAME_QUEUED || job->pending[k].entry;
     }
     for (size_t i = 0; i < api->runs->count; i++)
         status->running += api->runs->items[i]->state == RUN_RUNNING;

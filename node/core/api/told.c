@@ -93,7 +93,8 @@ bool told_received(struct api *api, const struct node_id *from, struct bytes bod
     size_t at = is_well_formed ? find_peer(api, told.number, from) : SIZE_MAX;
     if (at != SIZE_MAX) {
         struct telling telling = {api, told.number, from};
-        for (size_t i = 0; i < told.envelopes.count; i++)
+        bool is_queue = api_queue_told(api, told.number, &told.envelopes, from);
+        for (size_t i = 0; !is_queue && i < told.envelopes.count; i++)
             if (!ledger_receive_read(api->self, told.envelopes.items[i], told_row, &telling))
                 api->self->rejected++;
         for (size_t i = 0; i < told.story_count; i++)
@@ -104,7 +105,7 @@ bool told_received(struct api *api, const struct node_id *from, struct bytes bod
             api_latest(api, told.number, &told.latest[i]);
         for (size_t i = 0; i < told.away_count; i++)
             take_away(api, told.number, &told.away[i]);
-        if (told.done && (at = find_peer(api, told.number, from)) != SIZE_MAX)
+        if ((told.done || is_queue) && (at = find_peer(api, told.number, from)) != SIZE_MAX)
             one_less(api, at, false);
     }
     arena_deinit(&arena);

@@ -13,6 +13,7 @@
 #include "node/core/run/coalesce.h"
 #include "node/core/run/ledger_flush.h"
 #include "node/core/run/runs.h"
+#include "node/core/schedule/queue_view.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
@@ -68,21 +69,22 @@ static bool find_owner(struct intake *intake, const struct answer *answer, struc
     return true;
 }
 
-static size_t ask_all(struct intake *intake, struct answer *answer, const struct message_ask *ask)
+// Or `only` these, where there are some.
+static size_t ask_all(struct intake *intake, struct answer *answer, const struct message_ask *ask,
+                      const struct node_id *only, size_t only_count)
 {
     struct answers *answers = intake->answers;
     struct buffer body = {0};
     size_t asked = 0;
-    struct node_id owner;
-    bool is_for_owner = find_owner(intake, answer, &owner);
     message_ask_encode(ask, &body);
     for (const struct directory_node *node = NULL; (node = directory_next(&intake->self->directory, node));) {
         enum fleet_state state = fleet_state_of(intake->fleet, &node->id);
         if (node_id_equal(&node->id, &intake->self->id) || node->is_revoked || state == FLEET_LEFT ||
-            (is_for_owner && !node_id_equal(&node->id, &owner)))
+            (only_count && !node_id_is_among(&node->id, only, only_count)))
             continue;
         if (state == FLEET_DEAD || state == FLEET_UNHEARD) {
-            if (may_know_more(intake, answer->job, &node->id))
+            if ((only_count && ask->kind == MESSAGE_ASK_QUEUE) ||
+                may_know_more(intake, answer->job, &node->id))
                 answer_unreachable(answer, node->name);
             continue;
         }
@@ -109,7 +111,7 @@ static size_t ask_others(struct intake *intake, struct answer *answer, const str
                               .failed = query->failed};
     snprintf(ask.job, sizeof ask.job, "%s", query->job);
     memcpy(ask.run_prefix, query->run_prefix, sizeof ask.run_prefix);
-    return ask_all(intake, answer, &ask);
+    return ask_all(intake, answer, &ask, NULL, 0);
 }
 
 void ask_fleet(struct intake *intake, struct answer *answer, struct effect_query *query)
@@ -129,8 +131,16 @@ void ask_fleet(struct intake *intake, struct answer *answer, struct effect_query
 size_t ask_latest(struct intake *intake, struct answer *answer)
 {
     struct message_ask ask = {.number = answer->query, .kind = MESSAGE_ASK_LATEST, .failed = answer->failed};
+    struct node_id owner;
     memcpy(ask.job, answer->job, sizeof ask.job);
-    return answer->local ? 0 : ask_all(intake, answer, &ask);
+    return answer->local ? 0 : ask_all(intake, answer, &ask, &owner, find_owner(intake, answer, &owner));
+}
+
+size_t ask_queues(struct intake *intake, struct answer *answer, const struct node_id *nodes, size_t count)
+{
+    struct message_ask ask = {.number = answer->query, .kind = MESSAGE_ASK_QUEUE, .limit = answer->limit};
+    memcpy(ask.job, answer->job, sizeof ask.job);
+    return answer->local ? 0 : ask_all(intake, answer, &ask, nodes, count);
 }
 
 // --- answering others ---
@@ -169,13 +179,35 @@ static void tell_latest(struct intake *intake, const struct node_id *to, const s
     tell(intake, &question, &told);
 }
 
+// As many as one message holds.
+static void hold_reply(void *context, struct control_reply *reply)
+{
+    struct ask_question *question = context;
+    struct buffer encoded = {0};
+    control_reply_encode(reply, &encoded);
+    question->held_size += encoded.size;
+    if (question->held_size <= ASK_HELD_SIZE && question->held_count < MESSAGE_LIST_MAX)
+        *APPEND(question->held, question->held_count, question->held_capacity) = buffer_view(&encoded);
+    else
+        buffer_deinit(&encoded);
+}
+
+static void tell_queue(struct intake *intake, const struct node_id *to, const struct message_ask *ask)
+{
+    struct ask_question question = {.from = *to, .number = ask->number};
+    queue_view_tell(intake->schedule, &(struct queue_view){ask->job, ask->limit, hold_reply, &question});
+    tell(intake, &question,
+         &(struct message_told){.done = true, .envelopes = {question.held, question.held_count}});
+    question_deinit(&question);
+}
+
 bool ask_received(struct intake *intake, const struct node_id *from, struct bytes body)
 {
     struct message_ask ask;
-    if (message_ask_decode(body, &ask) || (ask.kind > EFFECT_QUERY_CAUSE && ask.kind != MESSAGE_ASK_LATEST))
+    if (message_ask_decode(body, &ask) || (ask.kind > EFFECT_QUERY_CAUSE && ask.kind < MESSAGE_ASK_QUEUE))
         return false;
-    if (ask.kind == MESSAGE_ASK_LATEST) {
-        tell_latest(intake, from, &ask);
+    if (ask.kind >= MESSAGE_ASK_QUEUE) {
+        (ask.kind == MESSAGE_ASK_QUEUE ? tell_queue : tell_latest)(intake, from, &ask);
         return true;
     }
     struct ask_question *question =

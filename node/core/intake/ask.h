@@ -42,6 +42,8 @@ void ask_fleet(struct intake *intake, struct answer *answer, struct effect_query
 // Asks the nodes that see to jobs how these went last: to answer->job, or to any; with answer->failed, only
 // of those that went wrong. Returns how many will answer.
 size_t ask_latest(struct intake *intake, struct answer *answer);
+// Asks for their queues: `nodes`, or all others where there are none. Returns how many will answer.
+size_t ask_queues(struct intake *intake, struct answer *answer, const struct node_id *nodes, size_t count);
 
 // A question of another node; false: malformed.
 bool ask_received(struct intake *intake, const struct node_id *from, struct bytes body);

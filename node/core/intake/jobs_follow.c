@@ -183,9 +183,9 @@ static void follow_ends(struct intake *intake, struct job *job, const struct def
 }
 
 // What runs of the life before holds nothing up here. But a life comes back when whoever ended it is revoked.
-static size_t count_live(const struct runs *runs, const struct job *job)
+static uint32_t count_live(const struct runs *runs, const struct job *job)
 {
-    size_t count = 0;
+    uint32_t count = 0;
     for (size_t i = 0; i < runs->count; i++) {
         const struct run *run = runs->items[i];
         count += run->life == job->life && strcmp(run->job, job->name) == 0;
@@ -203,13 +203,16 @@ static void follow_definition(struct intake *intake, struct job *job, struct tab
     if (is_new_life) {
         coalesce_write_job(intake->runs, job->name);
         known_deinit(&job->known);
-        job->pending_count = 0;
+        jobs_clear_pending(intake->jobs, job);
+        job->estimate = (struct estimate){0};
         job->awaits_boot = false;
         job->ends_seen = 0;
         job->life = row->life;
         job->live = count_live(intake->runs, job);
         takeover_remember(intake->takeovers, job);
     }
+    if (is_new) // what waits comes again, with the priority and the demand that it has now
+        jobs_leave_queue_all(intake->jobs, job);
     job->row = row;
     job->definition_id = row->active->id.hash;
     job->signer = table_record_signer(row->active);
@@ -220,7 +223,7 @@ static void follow_definition(struct intake *intake, struct job *job, struct tab
     job->zone_tag = jobs_zone_tag(definition);
     job->max_clock_error_ms = definition->max_clock_error_ms;
     job->is_each = definition->spread == DEFINITION_SPREAD_ALL;
-    job->is_anywhere = !definition->where.count && !definition->node[0];
+    job->is_anywhere = !definition->where.count && !definition->node[0] && !definition->demand.count;
     if (is_new_schedule) {
         job->signed_since = definition->since;
         job->since = begins(intake, definition->since);

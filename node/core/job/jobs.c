@@ -48,7 +48,7 @@ static void job_free(struct job *job)
     free(job->told_trouble);
     free(job->asked);
     free(job->early);
-    jobs_clear_pending(job);
+    free(job->pending);
     free(job);
 }
 
@@ -59,6 +59,7 @@ void jobs_deinit(struct jobs *jobs)
     free(jobs->items);
     free(jobs->by_index);
     heap_deinit(&jobs->due);
+    queue_deinit(&jobs->queue);
     *jobs = (struct jobs){0};
 }
 
@@ -118,7 +119,7 @@ void jobs_forget_if_gone(struct jobs *jobs, struct job *job)
         return;
     size_t at;
     bool found = find(jobs, job->name, &at);
-    assert(found && !job->follows);
+    assert(found && !job->follows && !job->queued);
     assert(jobs->by_index[job->index] == job);
     SORTED_REMOVE(jobs->items, jobs->count, at);
     jobs->by_index[job->index] = NULL;
@@ -220,8 +221,26 @@ void jobs_set_problem(struct job *job, const char *format, ...)
     job->problem = base_copy_text(text);
 }
 
-void jobs_clear_pending(struct job *job)
+void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *pending)
 {
+    if (!pending->entry)
+        return;
+    assert(job->queued > 0);
+    queue_remove(&jobs->queue, pending->entry);
+    pending->entry = NULL;
+    job->queued--;
+}
+
+void jobs_leave_queue_all(struct jobs *jobs, struct job *job)
+{
+    for (size_t i = 0; job->queued && i < job->pending_count; i++)
+        jobs_leave_queue(jobs, job, &job->pending[i]);
+    assert(!job->queued); // none was dropped with its entry
+}
+
+void jobs_clear_pending(struct jobs *jobs, struct job *job)
+{
+    jobs_leave_queue_all(jobs, job);
     free(job->pending);
     job->pending = NULL;
     job->pending_count = job->pending_capacity = 0;
@@ -229,7 +248,7 @@ void jobs_clear_pending(struct job *job)
 
 void jobs_add_pending(struct job *job, const struct jobs_pending *pending)
 {
-    assert(pending->attempt > 0);
+    assert(pending->attempt > 0 && !pending->entry);
     GROW(job->pending, job->pending_count + 1, job->pending_capacity);
     size_t at = job->pending_count++;
     for (; at > 0 && job->pending[at - 1].start_ms > pending->start_ms; at--)
@@ -277,12 +296,20 @@ struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job,
 
 // --- where it may run ---
 
+const struct resources_item *jobs_find_lack(const struct fleet *fleet, const struct definition *definition,
+                                            const struct node_id *node)
+{
+    const struct resources *capacity = definition->demand.count ? fleet_capacity(fleet, node) : NULL;
+    return capacity ? resources_find_lack(capacity, &definition->demand) : NULL;
+}
+
 // A revoked signer's job stays where it is: it is denied everywhere, and that is somebody's to tell. A
 // deleted one, of which a run still lives, has no row.
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job)
 {
     struct jobs_reach reach = {.is_nowhere = !job->former && !(job->row && job->row->active),
-                               .out = fleet_is_out(jobs->fleet) ? &jobs->self->id : NULL};
+                               .out = fleet_is_out(jobs->fleet) ? &jobs->self->id : NULL,
+                               .fleet = jobs->fleet};
     if (reach.is_nowhere)
         return reach;
     uint64_t number = job->former ? job->former->authority_number : job->row->active->authority_number;
@@ -300,7 +327,8 @@ bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *n
         return false;
     if (!definition)
         return true;
-    if (!labels_cover(&node->labels, &definition->where))
+    if (!labels_cover(&node->labels, &definition->where) ||
+        jobs_find_lack(reach->fleet, definition, &node->id))
         return false;
     return !definition->node[0] || (!node->has_lost_name && strcmp(definition->node, node->name) == 0);
 }

@@ -12,6 +12,8 @@
 #include "node/core/job/owner.h"
 #include "node/core/job/tenure.h"
 #include "node/core/ledger/known.h"
+#include "node/core/queue/estimate.h"
+#include "node/core/queue/queue.h"
 #include "proto/base.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
@@ -48,9 +50,10 @@ struct jobs_slot {
 struct jobs_pending {
     struct known_key key;
     uint32_t attempt;
-    uint8_t cause;    // enum frame_cause
-    int64_t start_ms; // wall: due time, or later for a retry
-    uint64_t step_ms; // to the next due time where these come every few seconds; 0: they do not
+    uint8_t cause;             // enum frame_cause
+    int64_t start_ms;          // wall: due time, or later for a retry
+    uint64_t step_ms;          // to the next due time where these come every few seconds; 0: they do not
+    struct queue_entry *entry; // it waits for nothing but its turn in jobs.queue; NULL: it is not so far
 };
 
 struct jobs_stall {            // see schedule/stall.h
@@ -103,7 +106,7 @@ struct job {          // small fields stand together, in eights of bytes
     uint64_t max_clock_error_ms;  // 0: no bound
     bool is_paused;
     bool is_each;            // every matching node sees to its own due times
-    bool is_anywhere;        // it names no node and no labels
+    bool is_anywhere;        // it names no node, no labels and no demand
     bool waits;              // some trigger of it waits for something to happen
     bool follows;            // some trigger of it comes after other jobs (cause/ends.h)
     bool is_hook;            // and one after everybody (cause/upstream.h)
@@ -136,7 +139,9 @@ struct job {          // small fields stand together, in eights of bytes
     struct jobs_pending *pending; // owned, by start_ms
     size_t pending_count, pending_capacity;
     struct known known;
-    size_t live;           // runs of it here
+    uint32_t live;   // runs of it here
+    uint32_t queued; // of `pending`, those with an entry
+    struct estimate estimate;
     uint64_t ends_seen;    // of ends: up to which serial it looked
     struct jobs_last last; // as this node's ledger has it
     struct jobs_last told; // by whoever sees to it, when somebody here asked
@@ -155,6 +160,7 @@ struct jobs {
     struct heap due;    // wall times at which jobs want schedule_wake
     size_t known_count; // due times in memory, of all jobs; about
     struct owners owners;
+    struct queue queue; // an entry is owned by its job while it waits, then by its struct run
 };
 
 struct jobs_history { // its retention: due times since then are kept, and the newest of these
@@ -170,7 +176,8 @@ struct jobs_reach {
     const struct node_id *out;           // this node, which is out of the fleet; NULL: it is not
     bool is_beyond_scope;                // its signer is revoked: no scope counts
     struct permission_reach scope;       // of its signer
-    const struct definition *definition; // with a selector; NULL: it has none
+    const struct definition *definition; // with a selector or a demand; NULL: it has neither
+    const struct fleet *fleet;
 };
 
 void jobs_deinit(struct jobs *jobs);
@@ -196,7 +203,10 @@ struct occurrence_id jobs_occurrence_id(const struct job *job, const struct know
 struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job, uint16_t trigger,
                                  int64_t decided_ms);
 
-// Do the selector of the definition and the scope of its signer reach this node?
+// What the definition demands and the node has not, as far as it has told; NULL: nothing.
+const struct resources_item *jobs_find_lack(const struct fleet *fleet, const struct definition *definition,
+                                            const struct node_id *node);
+// Do the selector of the definition and the scope of its signer reach this node, and does its demand fit?
 bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct node_id *node);
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job);
 bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node);
@@ -221,7 +231,10 @@ void jobs_note_last(struct jobs_last *last, enum ledger_status status, int64_t d
 bool jobs_went_wrong(const struct jobs_last *last);
 
 void jobs_add_pending(struct job *job, const struct jobs_pending *pending); // in its place by start_ms
-void jobs_clear_pending(struct job *job);                                   // and gives its memory back
+// To be called for each that is taken out of `pending`; one that stays may come to the queue again.
+void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *pending);
+void jobs_leave_queue_all(struct jobs *jobs, struct job *job);
+void jobs_clear_pending(struct jobs *jobs, struct job *job); // all go, and their memory
 void jobs_clear_slot(struct jobs_slot *slot); // what was compiled of the trigger; what is decided stays
 void jobs_free_slots(struct job *job);
 

@@ -90,6 +90,7 @@ static void explain_node(struct explaining *explaining, const struct directory_n
 {
     const struct jobs *jobs = explaining->jobs;
     const struct label *missing = find_missing(node, &explaining->definition->where);
+    const struct resources_item *lack = jobs_find_lack(jobs->fleet, explaining->definition, &node->id);
     bool is_self = node_id_equal(&node->id, &jobs->self->id);
     if (matching != !missing)
         return;
@@ -97,6 +98,11 @@ static void explain_node(struct explaining *explaining, const struct directory_n
         char label[2 * NAME_ROOM + 2];
         snprintf(label, sizeof label, "%s=%s", missing->key, missing->value);
         add(explaining, node->name, "has no ", label);
+    } else if (lack) {
+        char amount[RESOURCES_TEXT_ROOM], text[RESOURCES_NAME_ROOM + RESOURCES_TEXT_ROOM];
+        resources_print(lack, true, amount);
+        snprintf(text, sizeof text, "%s=%s", lack->name, amount);
+        add(explaining, node->name, "has less than ", text);
     } else if (!jobs_runs_on(jobs, explaining->job, &node->id)) {
         add(explaining, node->name, "is beyond the scope of its signer", "");
     } else if (!is_self && fleet_is_gone(jobs->fleet, &node->id)) {

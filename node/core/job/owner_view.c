@@ -56,6 +56,10 @@ static void print_member(const struct jobs *jobs, const struct members_node *mem
     hasher_add_u64(hasher, member->heard_since_ms); // it may have been away for a moment only
     hasher_add_u64(hasher, member->zones.knows_none);
     hasher_add(hasher, (const uint8_t *)member->zones.unknown, sizeof member->zones.unknown);
+    for (size_t i = 0; i < member->capacity.count; i++) {
+        hasher_add_text(hasher, member->capacity.items[i].name);
+        hasher_add_u64(hasher, member->capacity.items[i].amount);
+    }
 }
 
 struct hash owner_view_print(const struct jobs *jobs)

@@ -24,6 +24,7 @@ struct history_run {
     char *reason;              // owned; NULL: none
     int32_t exit_code, signal;
     uint64_t output_bytes;
+    struct ledger_usage usage;
     bool is_live;                           // it runs now, here or elsewhere
     uint64_t claim_holders, result_holders; // bit i: history.sources[i] has it
 };

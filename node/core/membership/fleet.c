@@ -24,6 +24,7 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
                                  .address_count = fleet->self->address_count,
                                  .probe_interval_ms = GOSSIP_PROBE_INTERVAL_MS,
                                  .slots = fleet->self->slots,
+                                 .capacity = fleet->self->capacity,
                                  .takes_work = fleet_takes_work(fleet),
                                  .clock_trusted = clock_is_trusted(fleet->self),
                                  .clock_kept = fleet->self->clock.is_synchronised,

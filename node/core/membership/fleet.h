@@ -86,6 +86,8 @@ uint32_t fleet_clock_error_ms(const struct fleet *fleet, const struct node_id *i
 bool fleet_trusts_clock(const struct fleet *fleet, const struct node_id *id, uint64_t error_max_ms);
 // `tag` is a time zone (proto/member.h).
 bool fleet_knows_zone(const struct fleet *fleet, const struct node_id *id, uint32_t tag);
+// What it has for runs, as it told last; NULL: it has told nothing.
+const struct resources *fleet_capacity(const struct fleet *fleet, const struct node_id *id);
 
 // Members that are not dead or left, but this node; at most `room`. Only those that came into this node's
 // view, or back into it, within so long; UINT64_MAX: all.

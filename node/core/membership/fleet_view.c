@@ -90,6 +90,14 @@ bool fleet_trusts_clock(const struct fleet *fleet, const struct node_id *id, uin
     return is_trusted && (!error_max_ms || (error_ms != CLOCK_ERROR_UNKNOWN && error_ms <= error_max_ms));
 }
 
+const struct resources *fleet_capacity(const struct fleet *fleet, const struct node_id *id)
+{
+    if (node_id_equal(id, &fleet->self->id))
+        return &fleet->self->capacity;
+    const struct members_node *member = gossip_find(fleet->gossip, id);
+    return member && member->has_instance ? &member->capacity : NULL;
+}
+
 bool fleet_knows_zone(const struct fleet *fleet, const struct node_id *id, uint32_t tag)
 {
     if (node_id_equal(id, &fleet->self->id))
@@ -255,6 +263,9 @@ void fleet_show_member(const struct fleet *fleet, const struct directory_node *n
                                           .labels = node->labels,
                                           .version = ""};
     const struct members_node *member = gossip_find(fleet->gossip, &node->id);
+    const struct resources *capacity = fleet_capacity(fleet, &node->id);
+    if (capacity)
+        ret_member->capacity = *capacity;
     if (node_id_equal(&node->id, &fleet->self->id))
         show_self(fleet, ret_member, address);
     else if (member)

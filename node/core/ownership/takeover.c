@@ -217,7 +217,7 @@ void takeover_drop(struct takeovers *takeovers, struct job *job)
     tenure_end(&job->tenure);
     job->round = job->anew = 0;
     forget_asked(job);
-    job->pending_count = 0; // every attempt that does not run is given up for ever
+    jobs_clear_pending(takeovers->jobs, job); // every attempt that does not run is given up for ever
     schedule_job(takeovers->schedule, job);
 }
 

@@ -50,6 +50,12 @@ void ledger_writer_note_result(struct job *job, const struct ledger_result *resu
     known_result(&job->known, result, signer);
     jobs_note_last(&job->last, result->status,
                    result->occurrence.due_ms ? result->occurrence.due_ms : result->started_ms);
+    for (uint32_t i = 0; result->status == LEDGER_OK && i < result->count; i++) {
+        int64_t ended_ms = ledger_result_ended_ms(result, i);
+        int64_t took_ms =
+            ended_ms - ledger_result_started_ms(result, i) - (i ? 0 : (int64_t)result->usage.frozen_ms);
+        estimate_learn(&job->estimate, (uint64_t)MAX_OF(took_ms, 0), ended_ms);
+    }
 }
 
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result)

@@ -85,7 +85,24 @@ void runs_remove(struct runs *runs, struct run *run)
     bool found = find(runs, &run->id, &at);
     assert(found);
     SORTED_REMOVE(runs->items, runs->count, at);
+    if (run->entry) {
+        runs->left = runs_name_of(run);
+        queue_remove(&runs->jobs->queue, run->entry);
+    }
     run_free(run);
+}
+
+struct run_name runs_name_of(const struct run *run)
+{
+    struct run_name name = {.priority = run->entry->wish.priority};
+    memcpy(name.job, run->job, sizeof name.job);
+    return name;
+}
+
+void runs_signal(struct runs *runs, const struct run *run, enum frame_signal action)
+{
+    const struct frame frame = {.kind = FRAME_SIGNAL, .run = run->id, .action = action};
+    outbox_frame(&runs->self->outbox, &frame);
 }
 
 bool runs_is_unborn(const struct runs *runs, const struct known_key *key)
@@ -179,8 +196,7 @@ size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *only
         if (!is_meant || run->state == RUN_ENDED)
             continue;
         run->is_cancelled = true;
-        const struct frame frame = {.kind = FRAME_SIGNAL, .run = run->id, .action = FRAME_TERM};
-        outbox_frame(&runs->self->outbox, &frame);
+        runs_signal(runs, run, FRAME_TERM);
         count++;
     }
     return count;

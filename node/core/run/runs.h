@@ -33,6 +33,11 @@ enum {
 
 enum run_state { RUN_STARTING, RUN_RUNNING, RUN_ENDED };
 
+struct run_name { // as people are told who is in their way
+    char job[NAME_JOB_ROOM];
+    uint8_t priority;
+};
+
 struct run {
     struct run_id id;
     char job[NAME_JOB_ROOM];
@@ -48,6 +53,8 @@ struct run {
     struct frame ended;    // of ENDED or DENIED
     uint64_t ended_now_ms; // monotonic
     struct log log;
+    struct queue_entry *entry; // its place in the queue, which goes with it; NULL: not yet
+    struct run_name behind;    // who made room for it; "": nobody had to
 };
 
 struct run_end {
@@ -71,6 +78,7 @@ struct runs {
     bool needs_resume; // the runner refuses starts until RESUME
     uint64_t tick_ms;  // monotonic: when all of them are looked at again
     struct coalesce held;
+    struct run_name left; // the last to make room: it ended, or was frozen
 };
 
 void runs_deinit(struct runs *runs);
@@ -80,6 +88,8 @@ struct run *runs_find_query(const struct runs *runs, uint64_t query);    // whos
 // A run that is not here yet. job.live counts it; to count it down again is for the caller.
 struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job);
 void runs_remove(struct runs *runs, struct run *run);
+struct run_name runs_name_of(const struct run *run);
+void runs_signal(struct runs *runs, const struct run *run, enum frame_signal action);
 
 // Its due time has not come: a clock that was ahead made it due.
 bool runs_is_unborn(const struct runs *runs, const struct known_key *key);

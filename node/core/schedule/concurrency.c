@@ -27,7 +27,9 @@ static bool runs_backfill_only(const struct schedule *schedule, const struct job
         const struct run *run = schedule->runs->items[i];
         count += run->life == job->life && known_is_backfill(&run->key) && strcmp(run->job, job->name) == 0;
     }
-    return count > 0 && count == job->live;
+    for (size_t i = 0; job->queued && i < job->pending_count; i++)
+        count += job->pending[i].entry && known_is_backfill(&job->pending[i].key);
+    return count > 0 && count >= job->live + job->queued;
 }
 
 // What is caught up waits for each other, and so it does for what runs: it is no less due than the rest. What
@@ -47,6 +49,20 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
     return skips && (waits || has_happened) ? DEFINITION_BUSY_QUEUE : busy;
 }
 
+bool concurrency_is_replaced(const struct schedule *schedule, const struct job *job,
+                             const struct jobs_pending *pending)
+{
+    size_t due_count = 0;
+    for (size_t i = 0; pending->entry && i < job->pending_count; i++) {
+        const struct jobs_pending *other = &job->pending[i];
+        due_count += other->start_ms <= schedule->self->wall_ms && !other->entry &&
+                     other->start_ms > pending->start_ms && !known_is_backfill(&other->key);
+    }
+    return due_count &&
+           job->live + job->queued >= definition_parallel_count(jobs_definition(schedule->jobs, job)) &&
+           policy_of(schedule, job, pending) == DEFINITION_BUSY_REPLACE;
+}
+
 enum verdict_on_start concurrency_ask(struct schedule *schedule, struct job *job,
                                       struct jobs_pending *pending)
 {
@@ -55,7 +71,7 @@ enum verdict_on_start concurrency_ask(struct schedule *schedule, struct job *job
         return START_NOW;
     switch (policy_of(schedule, job, pending)) {
     case DEFINITION_BUSY_ALLOW:
-        if (job->live < LIMIT_ATTEMPT_MAX)
+        if (job->live + job->queued < definition_parallel_count(jobs_definition(schedule->jobs, job)))
             return START_NOW;
         break;
     case DEFINITION_BUSY_QUEUE:
@@ -65,7 +81,9 @@ enum verdict_on_start concurrency_ask(struct schedule *schedule, struct job *job
         break;
     case DEFINITION_BUSY_DEFAULT:
     case DEFINITION_BUSY_SKIP:
-        schedule_skip(schedule, job, pending, "busy: the run before it had not ended");
+        schedule_skip(schedule, job, pending,
+                      job->queued && !job->live ? "busy: the run before it had not had its turn"
+                                                : "busy: the run before it had not ended");
         return START_NEVER;
     }
     pending->cause = FRAME_QUEUED;

@@ -25,7 +25,7 @@ void launch_again(struct schedule *schedule, struct run *run)
     outbox_frame(&schedule->self->outbox, &frame);
 }
 
-void launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+struct run *launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     assert(job->row && job->tenure.role == TENURE_OWNER && !job->is_denied);
     assert(pending->start_ms <= schedule->self->wall_ms);
@@ -33,7 +33,7 @@ void launch_run(struct schedule *schedule, struct job *job, const struct jobs_pe
     struct run_id id =
         run_id_of(&occurrence, &schedule->self->id, schedule->self->generation, pending->attempt);
     if (runs_has(schedule->runs, &id))
-        return;
+        return NULL;
     struct run *run = runs_add(schedule->runs, &id, job);
     run->key = pending->key;
     run->attempt = pending->attempt;
@@ -51,4 +51,5 @@ void launch_run(struct schedule *schedule, struct job *job, const struct jobs_pe
     if (known_has_happened(&run->key))
         (void)cause_describe(schedule->causes, job, &run->key, &run->start);
     launch_again(schedule, run);
+    return run;
 }

@@ -10,8 +10,8 @@ struct jobs_pending;
 struct run;
 struct schedule;
 
-// Sends START for this due time of the job. The attempt must be claimed.
-void launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+// Sends START for this due time of the job. The attempt must be claimed. NULL: it has run here already.
+struct run *launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 // The same START once more, as run->start says now.
 void launch_again(struct schedule *schedule, struct run *run);
 

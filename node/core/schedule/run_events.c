@@ -14,6 +14,7 @@
 #include "node/core/run/coalesce.h"
 #include "node/core/run/log.h"
 #include "node/core/run/runs.h"
+#include "node/core/schedule/admission.h"
 #include "node/core/schedule/launch.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/schedule/strays.h"
@@ -44,19 +45,21 @@ bool run_events_show_ends(struct schedule *schedule, const struct hash *cause)
     return false;
 }
 
-enum { END_TEXT_ROOM = FRAME_REASON_ROOM + sizeof "; " + CAUSE_TEXT_ROOM };
+enum { END_TEXT_ROOM = FRAME_REASON_ROOM + CAUSE_TEXT_ROOM + ADMISSION_TEXT_ROOM + 2 * sizeof "; " };
 
 // What people read about the end; of what was not due by the calendar also what it was for.
 static void tell_end(const struct schedule *schedule, const struct job *job, const struct run *run,
                      char out[END_TEXT_ROOM])
 {
-    char cause[CAUSE_TEXT_ROOM] = "";
+    char cause[CAUSE_TEXT_ROOM] = "", wait[ADMISSION_TEXT_ROOM];
+    const char *reason = run->ended.reason;
     if (job && known_has_happened(&run->key))
         cause_tell(schedule->causes, job, &run->key, cause);
     if (known_is_backfill(&run->key))
         snprintf(cause, sizeof cause, "backfill");
-    snprintf(out, END_TEXT_ROOM, "%s%s%s", run->ended.reason, run->ended.reason[0] && cause[0] ? "; " : "",
-             cause);
+    admission_tell(job, run, wait);
+    snprintf(out, END_TEXT_ROOM, "%s%s%s%s%s", reason, reason[0] && cause[0] ? "; " : "", cause,
+             (reason[0] || cause[0]) && wait[0] ? "; " : "", wait);
 }
 
 // NULL: the job is gone, or has another life by now.
@@ -122,7 +125,8 @@ static void finish(struct schedule *schedule, struct run *run)
                                    .log = run->log.last,
                                    .count = 1,
                                    .generation = run->start.generation,
-                                   .definition = run->start.definition};
+                                   .definition = run->start.definition,
+                                   .usage = admission_usage(schedule, run)};
     if (job)
         ledger_writer_note_result(job, &result, &schedule->self->id);
     runs_end(schedule->runs, run);
@@ -211,12 +215,14 @@ static void denied(struct schedule *schedule, struct run *run, const struct fram
     finish_if_over(schedule, run);
 }
 
-static void started(struct run *run, const struct frame *frame)
+static void started(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
     if (run->state != RUN_STARTING)
         return;
     run->state = RUN_RUNNING;
     run->started_ms = frame->started_ms;
+    if (run->entry->state == QUEUE_FROZEN) // the runner may not have known the run when it was told
+        runs_signal(schedule->runs, run, FRAME_STOP);
 }
 
 static void ended(struct schedule *schedule, struct run *run, const struct frame *frame)
@@ -245,7 +251,7 @@ void run_events_frame(struct schedule *schedule, const struct frame *frame)
     if (!run)
         return;
     if (frame->kind == FRAME_STARTED)
-        started(run, frame);
+        started(schedule, run, frame);
     else if (frame->kind == FRAME_DENIED)
         denied(schedule, run, frame);
     else if (frame->kind == FRAME_ENDED)

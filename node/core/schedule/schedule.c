@@ -14,11 +14,13 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/run/coalesce.h"
 #include "node/core/run/runs.h"
+#include "node/core/schedule/admission.h"
 #include "node/core/schedule/concurrency.h"
 #include "node/core/schedule/launch.h"
 #include "node/core/schedule/misfire.h"
 #include "node/core/schedule/recovery.h"
 #include "node/core/self/self.h"
+#include "proto/sorted.h"
 
 #include <stdio.h>
 
@@ -145,14 +147,15 @@ void schedule_abandon(struct schedule *schedule, struct job *job, const char *re
 {
     for (size_t i = 0; i < job->pending_count; i++)
         schedule_skip(schedule, job, &job->pending[i], reason);
-    job->pending_count = 0;
+    jobs_clear_pending(schedule->jobs, job);
     coalesce_write_job(schedule->runs, job->name);
 }
 
 static bool is_too_late(const struct schedule *schedule, const struct job *job,
                         const struct jobs_pending *pending)
 {
-    return schedule_is_too_late(schedule, job, &pending->key, pending->cause, pending->attempt);
+    return schedule_is_too_late(schedule, job, &pending->key, admission_cause(schedule, pending),
+                                pending->attempt);
 }
 
 static void close_late(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
@@ -169,11 +172,13 @@ void schedule_expire(struct schedule *schedule, struct job *job)
     if (!job->row || job->tenure.role != TENURE_OWNER || schedule->self->storage == EVENT_STORAGE_FAILED)
         return;
     for (size_t i = 0; i < job->pending_count; i++) {
-        const struct jobs_pending pending = job->pending[i];
-        if (is_too_late(schedule, job, &pending))
-            close_late(schedule, job, &pending);
-        else
+        struct jobs_pending pending = job->pending[i];
+        if (!is_too_late(schedule, job, &pending)) {
             job->pending[kept++] = pending;
+            continue;
+        }
+        close_late(schedule, job, &pending);
+        jobs_leave_queue(schedule->jobs, job, &pending);
     }
     job->pending_count = kept;
 }
@@ -205,7 +210,10 @@ static bool is_closed(struct schedule *schedule, struct job *job, const struct j
 {
     const struct known_key *key = &pending->key;
     const char *barred = cause_bars(schedule->causes, job, key);
+    const struct known_due *due = known_find(&job->known, key);
     struct frame_start start;
+    if (due && due->status == LEDGER_OK) // somebody else's run of it, while it waited
+        return true;
     if (key->trigger != OCCURRENCE_ORDER && key->schedule_version != job->schedule_version)
         schedule_skip(schedule, job, pending, "the schedule was changed after it was claimed");
     else if (known_has_happened(key) && !cause_describe(schedule->causes, job, key, &start))
@@ -220,39 +228,75 @@ static bool is_closed(struct schedule *schedule, struct job *job, const struct j
         schedule_close_expired(schedule, job, key);
     else if (is_too_late(schedule, job, pending))
         close_late(schedule, job, pending);
+    else if (schedule->self->wall_ms > admission_limit_ms(schedule, job, pending))
+        admission_give_up(schedule, job, pending);
+    else if (concurrency_is_replaced(schedule, job, pending))
+        schedule_skip(schedule, job, pending, "replaced by a later one while it waited for its turn");
     else
         return false;
     return true;
 }
 
-static enum verdict_on_start ask(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
+// False: it has its outcome.
+static bool waits_on(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
-    const struct known_due *due = known_find(&job->known, &pending->key);
-    bool has_ended_well = due && due->status == LEDGER_OK; // somebody else's run of it, while it waited
-    if (has_ended_well || is_closed(schedule, job, pending))
-        return START_NEVER;
-    if (schedule->runs->count >= schedule->self->slots) {
-        pending->start_ms = schedule->self->wall_ms + SCHEDULE_FULL_MS;
-        return START_LATER;
+    if (pending->start_ms > schedule->self->wall_ms) {
+        jobs_leave_queue(schedule->jobs, job, pending); // the clock may have fallen back
+        return true;
     }
-    return concurrency_ask(schedule, job, pending);
+    if (is_closed(schedule, job, pending)) {
+        jobs_leave_queue(schedule->jobs, job, pending);
+        return false;
+    }
+    enum verdict_on_start verdict = pending->entry ? START_LATER : concurrency_ask(schedule, job, pending);
+    if (verdict == START_NOW)
+        admission_enter(schedule, job, pending);
+    return verdict != START_NEVER;
 }
 
-static void start_pending(struct schedule *schedule, struct job *job)
+static void admit_pending(struct schedule *schedule, struct job *job)
 {
     size_t kept = 0, count = job->pending_count;
     for (size_t i = 0; i < count; i++) {
         struct jobs_pending pending = job->pending[i];
-        enum verdict_on_start verdict_now =
-            pending.start_ms > schedule->self->wall_ms ? START_LATER : ask(schedule, job, &pending);
-        if (verdict_now == START_NOW)
-            launch_run(schedule, job, &pending);
-        if (verdict_now == START_LATER)
+        if (waits_on(schedule, job, &pending))
             job->pending[kept++] = pending;
     }
     job->pending_count = kept;
     if (!kept)
-        jobs_clear_pending(job);
+        jobs_clear_pending(schedule->jobs, job);
+}
+
+// It leaves `pending` with its entry, which stays where it is in the queue.
+static struct jobs_pending take_pending(struct schedule *schedule, struct job *job, size_t at)
+{
+    struct jobs_pending pending = job->pending[at];
+    pending.cause = (uint8_t)admission_cause(schedule, &pending);
+    SORTED_REMOVE(job->pending, job->pending_count, at);
+    job->queued--;
+    if (!job->pending_count)
+        jobs_clear_pending(schedule->jobs, job);
+    return pending;
+}
+
+struct run *schedule_start(struct schedule *schedule, struct job *job, struct queue_entry *entry)
+{
+    struct run *run = NULL;
+    size_t at = 0;
+    while (at < job->pending_count && job->pending[at].entry != entry)
+        at++;
+    assert(at < job->pending_count);
+    if (!schedule_is_possible(schedule, job) || job->pending[at].start_ms > schedule->self->wall_ms) {
+        jobs_leave_queue(schedule->jobs, job, &job->pending[at]);
+    } else {
+        bool is_over = is_closed(schedule, job, &job->pending[at]);
+        const struct jobs_pending pending = take_pending(schedule, job, at);
+        run = is_over ? NULL : launch_run(schedule, job, &pending);
+        if (!run)
+            queue_remove(&schedule->jobs->queue, entry);
+    }
+    schedule_job(schedule, job);
+    return run;
 }
 
 void schedule_wake(struct schedule *schedule, struct job *job)
@@ -260,7 +304,7 @@ void schedule_wake(struct schedule *schedule, struct job *job)
     if (schedule_is_possible(schedule, job)) {
         for (size_t i = 0; !job->stall && i < job->slot_count; i++)
             claim_slot(schedule, job, &job->slots[i]);
-        start_pending(schedule, job);
+        admit_pending(schedule, job);
     }
     schedule_job(schedule, job);
 }
@@ -315,12 +359,14 @@ void schedule_cancel(struct schedule *schedule, struct job *job, const struct ru
 {
     size_t kept = 0;
     for (size_t i = 0; i < job->pending_count; i++) {
-        const struct jobs_pending pending = job->pending[i];
+        struct jobs_pending pending = job->pending[i];
         bool is_future = pending.key.due_ms > schedule->self->wall_ms && pending.cause == FRAME_SCHEDULED;
-        if (run ? !is_meant(job, &pending, run) : is_future)
+        if (run ? !is_meant(job, &pending, run) : is_future) {
             job->pending[kept++] = pending;
-        else
-            schedule_close(schedule, job, &pending.key, LEDGER_CANCELLED, "cancelled before it started");
+            continue;
+        }
+        schedule_close(schedule, job, &pending.key, LEDGER_CANCELLED, "cancelled before it started");
+        jobs_leave_queue(schedule->jobs, job, &pending);
     }
     job->pending_count = kept;
     coalesce_write_job(schedule->runs, job->name);

@@ -6,13 +6,14 @@
 // catches up. Nothing is started early, nothing without being the owner.
 //
 // What a due time meets on its way is decided beside this room: misfire.h (it passed), stall.h (the job
-// stands still), concurrency.h (another run lives), recovery.h (its claim has nobody). The one that starts is
-// launch.h's.
+// stands still), concurrency.h (another run lives), recovery.h (its claim has nobody). One that nothing of
+// this holds up is admitted to the run queue (admission.h), and launched when its turn comes (dispatch.h).
 #ifndef NODE_CORE_SCHEDULE_SCHEDULE_H
 #define NODE_CORE_SCHEDULE_SCHEDULE_H
 
 #include "node/core/job/start_time.h"
 #include "node/core/ledger/known.h"
+#include "node/core/schedule/dispatch.h"
 #include "node/core/schedule/strays.h"
 #include "proto/frame.h"
 #include "proto/ledger.h"
@@ -25,13 +26,14 @@ struct jobs;
 struct jobs_pending;
 struct jobs_slot;
 struct ledger;
+struct queue_entry;
+struct run;
 struct runs;
 struct self;
 
 enum {
     SCHEDULE_AHEAD_MS = 2000,              // a claim is written this long before its due time
     SCHEDULE_LATE_MS = START_TIME_LATE_MS, // a start later than this needs catch_up
-    SCHEDULE_FULL_MS = 1000,               // try again after this when the machine runs all it can
     SCHEDULE_QUEUE_MAX = 256, // due times of one job in waiting; beyond it they are skipped, or missed
 };
 
@@ -44,6 +46,7 @@ struct schedule {
     struct causes *causes;
     struct runs *runs;
     struct strays strays;
+    struct dispatch dispatch;
 };
 
 // May this node start anything of the job now?
@@ -53,7 +56,8 @@ bool schedule_clock_is_settled(const struct schedule *schedule, const struct job
 // Wall time at which the slot next wants to claim; INT64_MAX: never.
 int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
                                const struct jobs_slot *slot);
-// No run of the job lives, here or elsewhere, and nothing in waiting goes first.
+// Fewer runs of the job than it allows live or are queued here, none elsewhere, and nothing in waiting goes
+// first.
 bool schedule_waits_for_nothing(const struct schedule *schedule, const struct job *job,
                                 const struct jobs_pending *pending);
 // It was due and waited for nothing but the machine, and by now the runner would not start it.
@@ -67,6 +71,9 @@ void schedule_run_due(struct schedule *schedule);
 void schedule_job(struct schedule *schedule, struct job *job);
 // Claims and starts what is due; settles what was missed. Only for owned jobs.
 void schedule_wake(struct schedule *schedule, struct job *job);
+// What waited with this entry has its turn: it is judged once more, and launched. The entry is the run's
+// then; NULL: nothing is started, and the entry is gone.
+struct run *schedule_start(struct schedule *schedule, struct job *job, struct queue_entry *entry);
 // A run ended, here or elsewhere, and its result is known: retry, or let the next one in.
 void schedule_run_ended(struct schedule *schedule, struct job *job, const struct known_key *key);
 // An order to run the job now. `id` is the order's record.

@@ -8,9 +8,11 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/schedule/admission.h"
 #include "node/core/schedule/misfire.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
+#include "proto/definition.h"
 
 bool schedule_is_possible(const struct schedule *schedule, const struct job *job)
 {
@@ -71,20 +73,25 @@ static bool is_preceded(const struct schedule *schedule, const struct job *job,
 bool schedule_waits_for_nothing(const struct schedule *schedule, const struct job *job,
                                 const struct jobs_pending *pending)
 {
-    return job->live == 0 && !runs_elsewhere(schedule, job) && !is_preceded(schedule, job, pending);
+    uint32_t count = job->live + job->queued;
+    bool has_room = !count || count < jobs_definition(schedule->jobs, job)->max_parallel;
+    return has_room && !runs_elsewhere(schedule, job) && !is_preceded(schedule, job, pending);
 }
 
-// When something is to be done about what waits. In a queue it waits for a run to end, or for its deadline.
-// The run may have ended when nothing could be started.
+// When something is to be done about what waits. Waiting for its turn, or for a run to end, it has its
+// deadline and its limit. The run may have ended when nothing could be started.
 static int64_t look_time_ms(const struct schedule *schedule, const struct job *job,
                             const struct jobs_pending *pending)
 {
-    if (pending->cause != FRAME_QUEUED || schedule_waits_for_nothing(schedule, job, pending))
+    if (!pending->entry &&
+        (pending->cause != FRAME_QUEUED || schedule_waits_for_nothing(schedule, job, pending)))
         return pending->start_ms;
     int64_t deadline_ms = start_time_deadline_ms(schedule->jobs, job, &pending->key);
     if (start_time_is_over(schedule->jobs, job, &pending->key))
-        return schedule->self->wall_ms;
-    return deadline_ms < schedule->self->wall_ms || deadline_ms == INT64_MAX ? INT64_MAX : deadline_ms + 1;
+        return MAX_OF(schedule->self->wall_ms, pending->start_ms);
+    int64_t last_ms = MIN_OF(deadline_ms < schedule->self->wall_ms ? INT64_MAX : deadline_ms,
+                             admission_limit_ms(schedule, job, pending));
+    return last_ms == INT64_MAX ? INT64_MAX : last_ms + 1;
 }
 
 void schedule_job(struct schedule *schedule, struct job *job)
@@ -95,6 +102,8 @@ void schedule_job(struct schedule *schedule, struct job *job)
             wake_ms = MIN_OF(wake_ms, schedule_claim_time_ms(schedule, job, &job->slots[i]));
         for (size_t i = 0; i < job->pending_count; i++)
             wake_ms = MIN_OF(wake_ms, look_time_ms(schedule, job, &job->pending[i]));
+    } else {
+        jobs_leave_queue_all(schedule->jobs, job);
     }
     if (wake_ms == INT64_MAX)
         heap_remove(&schedule->jobs->due, job->index);

@@ -201,12 +201,14 @@ static void close_pending(struct schedule *schedule, struct job *job)
     size_t kept = 0;
     assert(job->stall && job->tenure.role == TENURE_OWNER);
     for (size_t i = 0; i < job->pending_count; i++) {
-        const struct jobs_pending pending = job->pending[i];
+        struct jobs_pending pending = job->pending[i];
         bool is_over = job->stall->status != LEDGER_BLOCKED && pending.start_ms <= schedule->self->wall_ms;
-        if (is_over)
-            schedule_close(schedule, job, &pending.key, job->stall->status, job->stall->reason);
-        else
+        if (!is_over) {
             job->pending[kept++] = pending;
+            continue;
+        }
+        jobs_leave_queue(schedule->jobs, job, &pending);
+        schedule_close(schedule, job, &pending.key, job->stall->status, job->stall->reason);
     }
     job->pending_count = kept;
 }

@@ -36,8 +36,10 @@ struct self {
     char confined_text[LIMIT_TEXT_SIZE_MAX];
     char version[NAME_ROOM];
     bool drained;
-    bool is_expelled; // and told so
-    uint16_t slots;   // runs that may go on here at once, says the runner; 0: it cannot start any
+    bool is_expelled;          // and told so
+    uint16_t slots;            // processes that the runner can hold, it says; 0: it cannot start any
+    struct resources capacity; // what this node has for runs; points to:
+    struct resources_item resources[RESOURCES_COUNT_MAX];
 
     bool is_booted, is_loaded;
     bool is_runner_ready; // it has told which runs live

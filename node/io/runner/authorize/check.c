@@ -256,7 +256,7 @@ static int rule_room(struct check *check)
         return check_deny(check, "more than %zu starts of this trigger within an hour",
                           check->starts_per_hour);
     size_t live = processes_count_live(processes, &check->job_hash);
-    size_t most = check->definition.busy == DEFINITION_BUSY_ALLOW ? CHECK_ALLOW_COUNT_MAX : 1;
+    size_t most = definition_parallel_count(&check->definition);
     if (live >= most)
         return check_deny(check, "busy: %zu of at most %zu of its runs are going on here", live, most);
     if (processes->live_count >= LIMIT_RUNNING_COUNT_MAX)

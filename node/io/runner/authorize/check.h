@@ -32,7 +32,6 @@ enum {
     CHECK_FRESH_MS = 2000,        // older STARTs are stale
     CHECK_RATE_PER_SECOND = 2000, // starts, all jobs together
     CHECK_RATE_BURST = 4000,
-    CHECK_ALLOW_COUNT_MAX = 64, // live runs of one job with `busy: allow`
 };
 
 #define CHECK_HOUR_MS (3600 * 1000LL)

@@ -1,0 +1,79 @@
+// api_queue.c - what runs and waits on each node. A node speaks for itself alone, and unsigned: nothing is
+// decided by it.
+#include "node/core/api/api.h"
+
+#include "node/core/client/answer.h"
+#include "node/core/intake/ask.h"
+#include "node/core/intake/intake.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/schedule/queue_view.h"
+#include "node/core/self/self.h"
+#include "proto/message.h"
+
+struct listener {
+    struct answers *answers;
+    uint64_t client;
+};
+
+static void pass_on(void *context, struct control_reply *reply)
+{
+    const struct listener *listener = context;
+    answer_reply(listener->answers, listener->client, reply);
+}
+
+void api_queue(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct node_id nodes[CONTROL_NAME_COUNT_MAX];
+    struct listener listener = {api->answers, client};
+    for (size_t i = 0; i < request->name_count; i++) {
+        if (!fleet_find_node(api->fleet, request->names[i], &nodes[i])) {
+            answer_last(api->answers, client, 4, "there is no node %s; `katydid members` lists them",
+                        request->names[i]);
+            return;
+        }
+    }
+    struct answer *answer = answer_new(api->answers, client, request);
+    if (!request->name_count || node_id_is_among(&api->self->id, nodes, request->name_count))
+        queue_view_tell(api->intake->schedule,
+                        &(struct queue_view){answer->job, answer->limit, pass_on, &listener});
+    answer->query = ++api->self->last_query;
+    answer->deadline_ms = api->self->now_ms + ASK_PATIENCE_MS;
+    answer->waiting = ask_queues(api->intake, answer, nodes, request->name_count);
+    if (!answer->waiting)
+        api_queue_done(api, answer);
+}
+
+// The first is about the node, the others are turns; false: this one is not.
+static bool pass_told(struct listener *listener, struct bytes message, bool is_first, const char *node)
+{
+    struct arena arena = {0};
+    struct control_reply told, reply = {.kind = is_first ? CONTROL_REPLY_QUEUE : CONTROL_REPLY_TURN};
+    bool is_right = !control_reply_decode(message, &arena, &told) && told.kind == reply.kind;
+    if (is_right) {
+        reply.is = told.is;
+        *(is_first ? &reply.is.queue.node : &reply.is.turn.node) = node;
+        pass_on(listener, &reply);
+    }
+    arena_deinit(&arena);
+    return is_right;
+}
+
+bool api_queue_told(struct api *api, uint64_t query, const struct message_list *replies,
+                    const struct node_id *from)
+{
+    const struct answer *answer = answer_find(api->answers, query);
+    if (!answer || answer->kind != CONTROL_QUEUE)
+        return false;
+    struct listener listener = {api->answers, answer->client};
+    size_t count = 0;
+    while (count < replies->count &&
+           pass_told(&listener, replies->items[count], count == 0, fleet_node_name(api->fleet, from)))
+        count++;
+    api->self->rejected += count < replies->count;
+    return true;
+}
+
+void api_queue_done(struct api *api, struct answer *answer)
+{
+    answer_finish(api->answers, answer, 0);
+}

@@ -1,0 +1,127 @@
+#include "node/core/schedule/admission.h"
+
+#include "node/core/calendar/duration.h"
+#include "node/core/job/jobs.h"
+#include "node/core/run/coalesce.h"
+#include "node/core/run/runs.h"
+#include "node/core/schedule/schedule.h"
+#include "node/core/self/self.h"
+#include "proto/definition.h"
+
+#include <stdio.h>
+
+// The job of an adopted run may have been deleted.
+static struct queue_entry *add(struct schedule *schedule, const struct job *job, int64_t due_ms)
+{
+    static const struct definition none = {0};
+    const struct definition *definition = job->row ? jobs_definition(schedule->jobs, job) : &none;
+    bool is_guess = !definition->length_ms && !job->estimate.ended_ms;
+    uint64_t learnt_ms = is_guess ? ADMISSION_UNKNOWN_MS : job->estimate.mean_ms;
+    const struct queue_wish wish = {
+        .came_ms = (int64_t)schedule->self->now_ms - (schedule->self->wall_ms - due_ms),
+        .length_ms = definition->length_ms ? definition->length_ms : learnt_ms,
+        .priority = (uint8_t)(definition->priority ? definition->priority - 1 : DEFINITION_PRIORITY_DEFAULT),
+        .is_guess = is_guess,
+        .preemptible = definition->preemptible};
+    return queue_add(&schedule->jobs->queue, &wish, &definition->demand, schedule->self->now_ms);
+}
+
+void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
+{
+    assert(!pending->entry && job->tenure.role == TENURE_OWNER);
+    pending->entry = add(schedule, job, pending->start_ms);
+    pending->entry->owner = job;
+    job->queued++;
+    schedule->dispatch.has_newcomers = true;
+}
+
+void admission_adopt(struct schedule *schedule, struct job *job, struct run *run)
+{
+    int64_t started_ms =
+        run->started_ms ? MIN_OF(run->started_ms, schedule->self->wall_ms) : schedule->self->wall_ms;
+    run->entry = add(schedule, job, started_ms);
+    run->entry->owner = run;
+    queue_adopt(&schedule->jobs->queue, run->entry, (uint64_t)(schedule->self->wall_ms - started_ms),
+                schedule->self->now_ms);
+}
+
+enum frame_cause admission_cause(const struct schedule *schedule, const struct jobs_pending *pending)
+{
+    uint64_t waited_ms =
+        pending->entry ? queue_entry_spent_ms(pending->entry, QUEUE_WAITING, schedule->self->now_ms) : 0;
+    return waited_ms >= ADMISSION_TOLD_MS ? FRAME_QUEUED : (enum frame_cause)pending->cause;
+}
+
+// Past due times that an order made anew wait for each other, for days if need be.
+int64_t admission_limit_ms(const struct schedule *schedule, const struct job *job,
+                           const struct jobs_pending *pending)
+{
+    if (!pending->entry && pending->cause != FRAME_QUEUED)
+        return INT64_MAX;
+    int64_t limit_ms = (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
+    if (!limit_ms)
+        limit_ms = DEFINITION_WAIT_LIMIT_MS_MAX;
+    if (!known_is_backfill(&pending->key))
+        return pending->start_ms + limit_ms;
+    if (!pending->entry)
+        return INT64_MAX;
+    return schedule->self->wall_ms + limit_ms -
+           (int64_t)queue_entry_spent_ms(pending->entry, QUEUE_WAITING, schedule->self->now_ms);
+}
+
+void admission_give_up(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    uint64_t limit_ms = jobs_definition(schedule->jobs, job)->wait_limit_ms;
+    char limit[DURATION_TEXT_SIZE], reason[DURATION_TEXT_SIZE + 64];
+    duration_print(limit_ms ? limit_ms : (uint64_t)DEFINITION_WAIT_LIMIT_MS_MAX, limit);
+    snprintf(reason, sizeof reason, "wait limit: waited %s for %s", limit,
+             pending->entry ? "its turn" : "the run before it");
+    schedule_close(schedule, job, &pending->key, LEDGER_MISSED, reason);
+}
+
+static void print_seconds(uint64_t span_ms, char out[DURATION_TEXT_SIZE])
+{
+    duration_print((span_ms + 500) / 1000 * 1000, out);
+}
+
+// Runs of short periods are kept as ranges only while nothing is told of them, and it is a machine that has
+// too much to do on which they wait.
+void admission_tell(const struct job *job, const struct run *run, char out[ADMISSION_TEXT_ROOM])
+{
+    uint64_t told_ms = job && coalesce_step_ms(job, &run->key) ? COALESCE_BLOCK_MS : ADMISSION_TOLD_MS;
+    char span[DURATION_TEXT_SIZE];
+    int size = 0;
+    out[0] = 0;
+    if (run->entry->waited_ms >= told_ms) {
+        print_seconds(run->entry->waited_ms, span);
+        size = run->behind.job[0] ? snprintf(out, ADMISSION_TEXT_ROOM, "waited %s behind %s, priority %u",
+                                             span, name_short_job(run->behind.job), run->behind.priority)
+                                  : snprintf(out, ADMISSION_TEXT_ROOM, "waited %s for its turn", span);
+    }
+    if (run->ended.frozen_ms) {
+        print_seconds(run->ended.frozen_ms, span);
+        if (run->ended.frozen_ms < 1000)
+            duration_print(run->ended.frozen_ms, span);
+        snprintf(out + size, ADMISSION_TEXT_ROOM - (size_t)size, "%sfrozen for %s", size ? "; " : "", span);
+    }
+}
+
+static int64_t wall_of_ms(const struct self *self, uint64_t moment_ms)
+{
+    int64_t wall_ms = self->wall_ms + ((int64_t)moment_ms - (int64_t)self->now_ms);
+    return moment_ms && wall_ms > 0 && wall_ms <= LIMIT_WALL_MS_MAX ? wall_ms : 0;
+}
+
+// What others refuse must not be written, whatever the kernel counted.
+struct ledger_usage admission_usage(const struct schedule *schedule, const struct run *run)
+{
+    const struct frame *ended = &run->ended;
+    return (struct ledger_usage){
+        .waited_ms = MIN_OF(run->entry->waited_ms, (uint64_t)LIMIT_PERIOD_MS_MAX),
+        .frozen_ms = MIN_OF(ended->frozen_ms, (uint64_t)LIMIT_PERIOD_MS_MAX),
+        .cpu_ms = MIN_OF(ended->user_ms + ended->system_ms, (uint64_t)INT64_MAX),
+        .memory_bytes = MIN_OF(ended->memory_bytes, (uint64_t)INT64_MAX),
+        .written_bytes = MIN_OF(ended->written_bytes, (uint64_t)INT64_MAX),
+        .predicted_start_ms = wall_of_ms(schedule->self, run->entry->predicted_start_ms),
+        .predicted_end_ms = wall_of_ms(schedule->self, run->entry->predicted_end_ms)};
+}

@@ -1,0 +1,137 @@
+#include "node/core/schedule/queue_view.h"
+
+#include "node/core/job/jobs.h"
+#include "node/core/ledger/occurrence.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/queue/forecast.h"
+#include "node/core/run/runs.h"
+#include "node/core/schedule/schedule.h"
+#include "node/core/self/self.h"
+#include "proto/definition.h"
+
+#include <string.h>
+
+static void tell_node(const struct schedule *schedule, const struct queue_view *view)
+{
+    const struct queue *queue = &schedule->jobs->queue;
+    struct resources_item used[QUEUE_KIND_COUNT];
+    char discipline[DISCIPLINE_TEXT_ROOM];
+    discipline_print(&queue->choice, discipline);
+    struct control_reply reply = {.kind = CONTROL_REPLY_QUEUE,
+                                  .is.queue = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),
+                                               .discipline = discipline,
+                                               .is_own = schedule->dispatch.has_own_discipline,
+                                               .capacity = schedule->self->capacity,
+                                               .used = {used, queue_list_used(queue, used)},
+                                               .running = (uint32_t)queue->running_count,
+                                               .frozen = (uint32_t)queue->frozen_count,
+                                               .waiting = (uint32_t)queue->waiting_count}};
+    view->tell(view->context, &reply);
+}
+
+static const char *job_name_of(const struct queue_entry *entry)
+{
+    return entry->state == QUEUE_WAITING ? ((const struct job *)entry->owner)->name
+                                         : ((const struct run *)entry->owner)->job;
+}
+
+static void name_run(const struct schedule *schedule, const struct queue_entry *entry,
+                     struct control_turn *turn)
+{
+    if (entry->state != QUEUE_WAITING) {
+        const struct run *run = entry->owner;
+        turn->run = run->id;
+        turn->due_ms = run->key.due_ms;
+        turn->start_ms = run->started_ms ? run->started_ms : schedule->self->wall_ms;
+        return;
+    }
+    const struct job *job = entry->owner;
+    const struct jobs_pending *pending = job->pending;
+    while (pending->entry != entry)
+        pending++;
+    const struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);
+    turn->run = run_id_of(&occurrence, &schedule->self->id, schedule->self->generation, pending->attempt);
+    turn->due_ms = pending->key.due_ms;
+}
+
+static void name_length(const struct schedule *schedule, const struct queue_entry *entry,
+                        struct control_turn *turn)
+{
+    const struct job *job = jobs_find(schedule->jobs, turn->job);
+    const struct definition *definition = job ? jobs_definition(schedule->jobs, job) : NULL;
+    bool is_learnt = definition && !definition->length_ms;
+    turn->length_ms = entry->wish.length_ms;
+    turn->spread_ms = is_learnt ? job->estimate.spread_ms : 0;
+    turn->length_from = entry->wish.is_guess ? CONTROL_LENGTH_UNKNOWN
+                        : is_learnt          ? CONTROL_LENGTH_LEARNT
+                                             : CONTROL_LENGTH_STATED;
+}
+
+static int64_t wall_of_ms(const struct self *self, uint64_t moment_ms)
+{
+    int64_t wall_ms = self->wall_ms + (int64_t)(moment_ms - self->now_ms);
+    return moment_ms && wall_ms <= LIMIT_WALL_MS_MAX ? wall_ms : 0;
+}
+
+static uint64_t spent_ms(const struct schedule *schedule, const struct queue_entry *entry,
+                         enum queue_state state)
+{
+    return MIN_OF(queue_entry_spent_ms(entry, state, schedule->self->now_ms), (uint64_t)LIMIT_PERIOD_MS_MAX);
+}
+
+static void tell_turn(const struct schedule *schedule, const struct queue_view *view,
+                      const struct forecast_item *item)
+{
+    static const enum control_turn_state STATES[] = {[QUEUE_WAITING] = CONTROL_WAITING,
+                                                     [QUEUE_RUNNING] = CONTROL_RUNNING,
+                                                     [QUEUE_FROZEN] = CONTROL_FROZEN};
+    const struct queue_entry *entry = item->entry;
+    struct control_reply reply = {
+        .kind = CONTROL_REPLY_TURN,
+        .is.turn = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),
+                    .job = job_name_of(entry),
+                    .state = STATES[entry->state],
+                    .priority = entry->wish.priority,
+                    .waited_ms = spent_ms(schedule, entry, QUEUE_WAITING),
+                    .ran_ms = spent_ms(schedule, entry, QUEUE_RUNNING),
+                    .frozen_ms = spent_ms(schedule, entry, QUEUE_FROZEN),
+                    .start_ms = wall_of_ms(schedule->self, item->start_ms),
+                    .end_ms = wall_of_ms(schedule->self, item->end_ms),
+                    .is_guess = item->is_guess,
+                    .behind = item->behind ? job_name_of(item->behind) : "",
+                    .behind_priority = item->behind ? item->behind->wish.priority : 0}};
+    name_run(schedule, entry, &reply.is.turn);
+    name_length(schedule, entry, &reply.is.turn);
+    view->tell(view->context, &reply);
+}
+
+static bool is_in(const struct forecast *forecast, const struct queue_entry *entry)
+{
+    for (size_t i = 0; i < forecast->count; i++)
+        if (forecast->items[i].entry == entry)
+            return true;
+    return false;
+}
+
+void queue_view_tell(const struct schedule *schedule, const struct queue_view *view)
+{
+    uint32_t left =
+        view->limit ? MIN_OF(view->limit, (uint32_t)QUEUE_VIEW_LIMIT_MAX) : QUEUE_VIEW_LIMIT_DEFAULT;
+    const struct job *job = view->job[0] ? jobs_find(schedule->jobs, view->job) : NULL;
+    struct forecast forecast;
+    tell_node(schedule, view);
+    forecast_init(&forecast, &schedule->jobs->queue, schedule->self->now_ms);
+    for (size_t i = 0; left && i < forecast.count; i++) {
+        if (view->job[0] && strcmp(view->job, job_name_of(forecast.items[i].entry)) != 0)
+            continue;
+        tell_turn(schedule, view, &forecast.items[i]);
+        left--;
+    }
+    for (size_t i = 0; left && job && i < job->pending_count; i++) { // too far back in line for a prediction
+        if (!job->pending[i].entry || is_in(&forecast, job->pending[i].entry))
+            continue;
+        tell_turn(schedule, view, &(struct forecast_item){.entry = job->pending[i].entry});
+        left--;
+    }
+    forecast_deinit(&forecast);
+}
