@@ -145,6 +145,16 @@ static const struct command_option RUNS[] = {
     {"limit", "N", false, "at most so many (default 20)"},
     {"failed", NULL, false, "only what did not end well"},
     {"duplicates", NULL, false, "only what ran more than once, with every run"},
+    {"long", NULL, false, "also what each waited and used, and by how much its prediction was off"},
+};
+
+static const struct command_option QUEUE[] = {
+    {"node", "NODE", true, "only the queue of this node"},
+    {"limit", "N", false, "at most so many runs of a node (default 20)"},
+    {"set", "DISCIPLINE", false,
+     "for the fleet: fifo, priority, sjf, srtf, round-robin or weighted; priority:1m ages by that step, "
+     "round-robin:2s has that slice"},
+    {"root", "FILE", false, "with --set: the root key (default root.key among your keys)"},
 };
 
 static const struct command_option LOGS[] = {
@@ -385,6 +395,14 @@ static const struct command COMMANDS[] = {
         .example = "runs backup --failed --since 7d",
         OPTIONS(RUNS),
         .run = commands_runs,
+    },
+    {
+        .name = "queue",
+        .arguments = {"", 0, 0},
+        .help = "what runs and what waits on each node, and when it is to start and end",
+        .example = "queue --node nas",
+        OPTIONS(QUEUE),
+        .run = commands_queue,
     },
     {
         .name = "logs",

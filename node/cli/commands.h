@@ -32,6 +32,7 @@ int commands_members(const struct command_line *line);
 int commands_next(const struct command_line *line);
 int commands_owner(const struct command_line *line);
 int commands_pause(const struct command_line *line);
+int commands_queue(const struct command_line *line);
 int commands_rejoin(const struct command_line *line);
 int commands_resume(const struct command_line *line);
 int commands_rm(const struct command_line *line);

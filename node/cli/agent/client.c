@@ -66,6 +66,12 @@ int client_open(const struct command_line *line, struct client *ret_client)
     return error ? refuse_connect(ret_client->directory, -error) : COMMAND_DONE;
 }
 
+bool client_open_quietly(const char *directory, struct client *ret_client)
+{
+    *ret_client = (struct client){.socket = -1, .directory = base_copy_text(directory)};
+    return connect_control(directory, &ret_client->socket) == 0;
+}
+
 void client_close(struct client *client)
 {
     if (client->directory && client->socket >= 0)
@@ -124,6 +130,9 @@ static bool wait_for_bytes(struct client *client)
 {
     uint64_t start_ms = clock_now_ms();
     bool is_said = false;
+    if (client->wait)
+        return client->wait(client->wait_context, client->socket) ||
+               end_here(client, "the answer was given up");
     for (;;) {
         struct pollfd poll_fd = {.fd = client->socket, .events = POLLIN};
         uint64_t waited_ms = clock_now_ms() - start_ms;
@@ -258,7 +267,7 @@ int client_end(struct client *client)
         print_status((enum command_status)status, "%s", client->end.text);
     else if (client->end.text[0])
         print_notice("%s", client->end.text);
-    else if (client->end.unreachable_count)
+    else if (status != COMMAND_DONE && client->end.unreachable_count)
         notice_unreachable(&client->end);
     return status;
 }

@@ -13,11 +13,16 @@ enum {
     CLIENT_ANSWER_MS = 60000,
 };
 
+// Returns when the socket has bytes; false: the answer is given up.
+typedef bool client_wait(void *context, int socket);
+
 struct client {
     char *directory; // owned: DIR
     int socket;
-    bool waits_for_ever;   // no limit on the next replies: follow, wait
-    const char *awaited;   // what a slow answer waits for, in words; NULL: the agent
+    bool waits_for_ever; // no limit on the next replies: follow, wait
+    const char *awaited; // what a slow answer waits for, in words; NULL: the agent
+    client_wait *wait;   // for who has more to look after, and says itself what is slow; may be NULL
+    void *wait_context;
     struct buffer input;   // owned
     size_t taken_size;     // of it: replies that were decoded
     struct arena arena;    // of the reply handed out last
@@ -32,6 +37,8 @@ struct client {
 
 // COMMAND_DONE, COMMAND_NO_AGENT or COMMAND_FAILED, said on stderr.
 int client_open(const struct command_line *line, struct client *ret_client);
+// The same of the agent at `directory`, with nothing said. client_close is needed either way.
+bool client_open_quietly(const char *directory, struct client *ret_client);
 void client_close(struct client *client); // safe on a zeroed one
 
 void client_send(struct client *client, const struct control_request *request);

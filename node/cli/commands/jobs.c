@@ -1,9 +1,11 @@
 // `jobs`, `show`, `export`: the table, and one job with everything about it.
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "crdt/stamp.h"
 #include "node/cli/agent/job_view.h"
+#include "node/cli/agent/queues.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/job_yaml.h"
@@ -11,12 +13,16 @@
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
+#include "node/cli/output/turn.h"
 #include "node/io/clock.h"
+
+enum { COLUMN_LAST = 5, COLUMN_REMARK };
 
 struct list {
     struct grid grid;
     struct zone_file zone;
     json_t *documents;
+    json_t *rows; // the index of each job, by its whole name
     bool is_json;
 };
 
@@ -66,6 +72,7 @@ static void add_row(struct list *list, const struct job_view *view)
 static int take_row(void *context, const struct job_view *view)
 {
     struct list *list = context;
+    json_object_set_new(list->rows, view->job, document_number(json_object_size(list->rows)));
     if (list->is_json)
         json_array_append_new(list->documents, job_view_document(view));
     else
@@ -73,22 +80,88 @@ static int take_row(void *context, const struct job_view *view)
     return COMMAND_DONE;
 }
 
+// Of several runs of a job one that runs names the state, and the first of the others is told.
+static void mark_row(struct list *list, size_t row, const struct control_turn *turn, bool has_running)
+{
+    if (!has_running)
+        grid_replace(&list->grid, row, COLUMN_LAST, turn_state(turn), turn_colour(turn));
+    if (!list->grid.cells[(row + 1) * list->grid.column_count + COLUMN_REMARK]
+             .width) // a problem matters more
+        grid_replace(&list->grid, row, COLUMN_REMARK, turn_sentence(turn, clock_wall_ms()).text,
+                     TERMINAL_PLAIN);
+}
+
+static bool find_row(const struct list *list, const struct control_turn *turn, size_t *ret_row)
+{
+    const json_t *row = json_object_get(list->rows, turn->job);
+    if (row)
+        *ret_row = (size_t)json_integer_value(row);
+    return row != NULL;
+}
+
+static void mark_rows(struct list *list, const struct queues *queues)
+{
+    struct {
+        bool has_running, is_marked;
+    } *seen = base_alloc(json_object_size(list->rows), sizeof *seen);
+    size_t row;
+    for (size_t i = 0; i < queues->turn_count; i++) {
+        if (queues->turns[i].state != CONTROL_RUNNING || !find_row(list, &queues->turns[i], &row))
+            continue;
+        seen[row].has_running = true;
+        grid_replace(&list->grid, row, COLUMN_LAST, "running", TERMINAL_BLUE);
+    }
+    for (size_t i = 0; i < queues->turn_count; i++) {
+        const struct control_turn *turn = &queues->turns[i];
+        if (turn->state == CONTROL_RUNNING || !find_row(list, turn, &row) || seen[row].is_marked)
+            continue;
+        seen[row].is_marked = true;
+        mark_row(list, row, turn, seen[row].has_running);
+    }
+    free(seen);
+}
+
+static void mark_documents(struct list *list, const struct queues *queues)
+{
+    size_t row;
+    for (row = 0; row < json_array_size(list->documents); row++)
+        json_object_set_new(json_array_get(list->documents, row), "queue", json_array());
+    for (size_t i = 0; i < queues->turn_count; i++)
+        if (find_row(list, &queues->turns[i], &row))
+            json_array_append_new(json_object_get(json_array_get(list->documents, row), "queue"),
+                                  turn_document(&queues->turns[i]));
+}
+
+// A row does not tell on which node a run of its job waits: so all are asked, once for the whole table.
+static void add_turns(const struct client *client, struct list *list)
+{
+    struct queues queues = {0};
+    queues_ask_beside(client, "", NULL, 0, &queues);
+    (list->is_json ? mark_documents : mark_rows)(list, &queues);
+    queues_deinit(&queues);
+}
+
 int commands_jobs(const struct command_line *line)
 {
     static const char *const HEADINGS[] = {"NAME", "WHEN", "WHERE", "OWNER", "NEXT", "LAST", ""};
     struct session session;
-    struct list list = {
-        .zone = zone_file_local(), .documents = json_array(), .is_json = command_line_has(line, "json")};
+    struct list list = {.zone = zone_file_local(),
+                        .documents = json_array(),
+                        .rows = json_object(),
+                        .is_json = command_line_has(line, "json")};
     grid_init(&list.grid, HEADINGS, COUNT_OF(HEADINGS));
     int status = session_open(line, &session);
     if (status == COMMAND_DONE)
         status = job_view_each(&session.client, &session.trust, take_row, &list);
+    if ((status == COMMAND_DONE || status == COMMAND_PARTIAL) && json_object_size(list.rows))
+        add_turns(&session.client, &list);
     if (list.is_json && (status == COMMAND_DONE || status == COMMAND_PARTIAL))
         document_print(json_incref(list.documents));
     else if (grid_row_count(&list.grid))
         grid_print(&list.grid, stdout);
     else if (status == COMMAND_DONE)
         print_notice("no jobs yet; `katydid help add` shows how to make one");
+    json_decref(list.rows);
     json_decref(list.documents);
     grid_deinit(&list.grid);
     session_close(&session);

@@ -5,6 +5,7 @@
 
 #include "node/cli/agent/job_view.h"
 #include "node/cli/agent/option.h"
+#include "node/cli/agent/queues.h"
 #include "node/cli/agent/run_ref.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
@@ -13,6 +14,7 @@
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
+#include "node/cli/output/turn.h"
 #include "node/io/clock.h"
 
 enum {
@@ -24,6 +26,8 @@ struct list {
     struct control_run *rows; // owned
     struct arena texts;       // of theirs
     size_t count, capacity;
+    struct queues queues; // of the nodes of open rows
+    bool is_long;
     size_t id_size;      // hexadecimal digits that tell all ids apart
     bool has_job;        // one job only: no column for it
     bool has_seconds;    // of some due time: then all show them
@@ -38,6 +42,46 @@ static void keep(struct list *list, const struct control_run *run)
     const char **texts[] = {&row->job, &row->owner, &row->node, &row->reason, &row->trigger_text};
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         *texts[i] = arena_text(&list->texts, bytes_of_text(*texts[i]));
+}
+
+static const struct control_turn *find_turn(const struct list *list, const struct control_run *row)
+{
+    return row->status == LEDGER_OPEN && row->has_run ? queues_find_run(&list->queues, row->node, &row->run)
+                                                      : NULL;
+}
+
+// Only its node knows where an open run stands in the queue.
+static void add_turns(const struct client *client, const char *job, struct list *list)
+{
+    const char **nodes = base_alloc(list->count + 1, sizeof *nodes);
+    size_t count = 0;
+    for (size_t i = 0; i < list->count; i++)
+        if (list->rows[i].status == LEDGER_OPEN && list->rows[i].has_run)
+            nodes[count++] = list->rows[i].node;
+    if (count)
+        queues_ask_beside(client, job, nodes, count, &list->queues);
+    free(nodes);
+    for (struct control_run *row = list->rows; count && row < list->rows + list->count; row++) {
+        const struct control_turn *turn = find_turn(list, row);
+        if (!turn)
+            continue;
+        row->usage.waited_ms = turn->waited_ms;
+        row->usage.frozen_ms = turn->frozen_ms;
+        if (turn->state != CONTROL_RUNNING)
+            row->reason = arena_text(&list->texts, bytes_of_text(turn_sentence(turn, clock_wall_ms()).text));
+    }
+}
+
+static bool has_taken(const struct control_run *row)
+{
+    return row->started_ms && row->ended_ms && row->count <= 1;
+}
+
+// Frozen time is no run time.
+static int64_t took_ms(const struct control_run *row)
+{
+    int64_t whole_ms = MAX_OF(row->ended_ms - row->started_ms, 0);
+    return whole_ms - (int64_t)MIN_OF(row->usage.frozen_ms, (uint64_t)whole_ms);
 }
 
 // How many leading digits two ids share.
@@ -77,6 +121,26 @@ static struct print_text describe_time(const struct list *list, int64_t at_ms)
     return (list->has_seconds ? local_time_exact : local_time_short)(list->zone.zone, at_ms, clock_wall_ms());
 }
 
+// Positive: it came later than it was predicted.
+static struct print_text describe_error(int64_t at_ms, int64_t predicted_ms)
+{
+    if (!at_ms || !predicted_ms)
+        return print_format("-");
+    return print_format("%s%s", at_ms < predicted_ms ? "" : "+", print_duration(at_ms - predicted_ms).text);
+}
+
+static void add_usage(const struct control_run *row, struct grid *grid)
+{
+    const struct ledger_usage *usage = &row->usage;
+    grid_add(grid, turn_span(usage->waited_ms).text);
+    grid_add(grid, turn_span(usage->frozen_ms).text);
+    grid_add(grid, turn_span(usage->cpu_ms).text);
+    grid_add(grid, usage->memory_bytes ? print_size(usage->memory_bytes).text : "-");
+    grid_add(grid, usage->written_bytes ? print_size(usage->written_bytes).text : "-");
+    grid_add(grid, describe_error(row->started_ms, usage->predicted_start_ms).text);
+    grid_add(grid, describe_error(row->ended_ms, usage->predicted_end_ms).text);
+}
+
 static void add_row(const struct list *list, const struct control_run *row, struct grid *grid)
 {
     struct print_text due = describe_time(list, row->due_ms), late = {"-"}, took = {"-"};
@@ -84,8 +148,8 @@ static void add_row(const struct list *list, const struct control_run *row, stru
         row->started_ms - row->due_ms - (int64_t)row->jitter_ms; // what jitter puts off is not late
     if (row->started_ms && row->due_ms)
         late = print_format("+%s", print_duration(MAX_OF(late_ms, 0)).text);
-    if (row->started_ms && row->ended_ms && row->count <= 1)
-        took = print_duration(row->ended_ms - row->started_ms);
+    if (has_taken(row))
+        took = print_duration(took_ms(row));
     if (!list->has_job)
         grid_add(grid, name_short_job(row->job));
     if (row->count > 1)
@@ -97,6 +161,8 @@ static void add_row(const struct list *list, const struct control_run *row, stru
     grid_add(grid, row->node[0] ? row->node : "-");
     grid_add(grid, late.text);
     grid_add(grid, took.text);
+    if (list->is_long)
+        add_usage(row, grid);
     grid_add_format(grid, "%.*s", (int)list->id_size,
                     row->has_run ? print_hex(&row->run, RUN_ID_SIZE).text : "-");
     if (list->has_triggers)
@@ -122,14 +188,20 @@ static bool has_several_triggers(const struct list *list)
 static void print_grid(struct list *list)
 {
     const struct print_text due = print_format("DUE (%s)", zone_file_city(&list->zone));
-    const char *headings[] = {"JOB", due.text, "OUTCOME", "NODE", "LATE", "TOOK", "RUN", "REASON", NULL};
-    size_t count = COUNT_OF(headings) - 1;
+    static const char *const USAGE[] = {"WAITED",  "FROZEN",    "CPU",    "MEMORY",
+                                        "WRITTEN", "START-OFF", "END-OFF"};
+    const char *headings[GRID_COLUMN_COUNT_MAX] = {"JOB", due.text, "OUTCOME", "NODE", "LATE", "TOOK"};
+    size_t count = 0;
     struct grid grid;
+    while (headings[count])
+        count++;
+    for (size_t i = 0; list->is_long && i < COUNT_OF(USAGE); i++)
+        headings[count++] = USAGE[i];
+    headings[count++] = "RUN";
     list->has_triggers = has_several_triggers(list);
-    if (list->has_triggers) {
-        headings[count - 1] = "TRIGGER";
-        headings[count++] = "REASON";
-    }
+    if (list->has_triggers)
+        headings[count++] = "TRIGGER";
+    headings[count++] = "REASON";
     grid_init(&grid, headings + list->has_job, count - list->has_job);
     list->id_size = distinct_size(list);
     for (size_t i = 0; i < list->count; i++)
@@ -141,7 +213,27 @@ static void print_grid(struct list *list)
     grid_deinit(&grid);
 }
 
-static json_t *row_document(const struct control_run *row)
+static json_t *error_document(int64_t at_ms, int64_t predicted_ms)
+{
+    return at_ms && predicted_ms ? json_integer(at_ms - predicted_ms) : json_null();
+}
+
+static void set_usage(json_t *object, const struct control_run *row)
+{
+    const struct ledger_usage *usage = &row->usage;
+    json_object_set_new(object, "took_ms", has_taken(row) ? json_integer(took_ms(row)) : json_null());
+    json_object_set_new(object, "waited_ms", document_number(usage->waited_ms));
+    json_object_set_new(object, "frozen_ms", document_number(usage->frozen_ms));
+    json_object_set_new(object, "cpu_ms", document_number(usage->cpu_ms));
+    json_object_set_new(object, "memory_bytes", document_number(usage->memory_bytes));
+    json_object_set_new(object, "written_bytes", document_number(usage->written_bytes));
+    json_object_set_new(object, "predicted_start", document_time(usage->predicted_start_ms));
+    json_object_set_new(object, "predicted_end", document_time(usage->predicted_end_ms));
+    json_object_set_new(object, "start_error_ms", error_document(row->started_ms, usage->predicted_start_ms));
+    json_object_set_new(object, "end_error_ms", error_document(row->ended_ms, usage->predicted_end_ms));
+}
+
+static json_t *row_document(const struct list *list, const struct control_run *row)
 {
     json_t *object = json_object();
     bool has_ended = row->ended_ms != 0;
@@ -172,6 +264,8 @@ static json_t *row_document(const struct control_run *row)
     json_object_set_new(object, "duplicate_of",
                         row->is_duplicate ? document_hex(&row->duplicate_of, sizeof row->duplicate_of)
                                           : json_null());
+    set_usage(object, row);
+    json_object_set_new(object, "queue", turn_document(find_turn(list, row)));
     return object;
 }
 
@@ -179,7 +273,7 @@ static void print_document(const struct list *list, const struct control_reply *
 {
     json_t *items = json_array();
     for (size_t i = 0; i < list->count; i++)
-        json_array_append_new(items, row_document(&list->rows[i]));
+        json_array_append_new(items, row_document(list, &list->rows[i]));
     document_print(json_pack("{s:o, s:b, s:o}", "items", items, "complete", end->complete, "unreachable",
                              document_texts(end->unreachable, end->unreachable_count)));
 }
@@ -204,6 +298,7 @@ static int show(const struct command_line *line, struct client *client, struct c
     int status = (int)client->end.exit_status;
     if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
         return client_end(client);
+    add_turns(client, request->job, list);
     if (command_line_has(line, "json"))
         print_document(list, &client->end);
     else
@@ -235,7 +330,8 @@ int commands_runs(const struct command_line *line)
 {
     const char *typed = command_line_argument(line, 0);
     struct session session = {0};
-    struct list list = {.has_job = typed != NULL, .texts.ceiling = SIZE_MAX};
+    struct list list = {
+        .has_job = typed != NULL, .is_long = command_line_has(line, "long"), .texts.ceiling = SIZE_MAX};
     char name[NAME_JOB_ROOM] = "";
     struct control_request request = {.kind = CONTROL_RUNS, .job = name};
     int status = typed ? job_view_name(typed, name) : COMMAND_DONE;
@@ -249,6 +345,7 @@ int commands_runs(const struct command_line *line)
         status = show(line, &session.client, &request, &list);
     session_close(&session);
     arena_deinit(&list.texts);
+    queues_deinit(&list.queues);
     free(list.rows);
     return status;
 }

@@ -4,6 +4,7 @@
 
 #include "node/cli/agent/client.h"
 #include "node/cli/agent/job_view.h"
+#include "node/cli/agent/queues.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/job_time.h"
@@ -13,6 +14,7 @@
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
+#include "node/cli/output/turn.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/text/phrase.h"
 #include "node/core/calendar/trigger_error.h"
@@ -131,6 +133,9 @@ struct telling {
     bool has_why;
     struct control_why why; // texts live until the client sends again
     struct why_upstream upstream;
+    struct queues queues;
+    const struct control_turn *turn; // of its run, among those; NULL: it is in no queue
+    struct turn_sentence standing;   // of the turn
     struct grid grid;
     json_t *story;
     int64_t now_ms;
@@ -250,10 +255,24 @@ static void print_document(struct telling *telling, const struct control_reply *
     json_object_set_new(object, "run", why->has_run ? document_hex(&why->run, sizeof why->run) : json_null());
     json_object_set_new(object, "trigger",
                         why->is_due ? document_trigger(why->trigger, why->trigger_text) : json_null());
+    json_object_set_new(object, "queue", turn_document(telling->turn));
     json_object_set_new(object, "story", json_incref(telling->story));
     json_object_set_new(object, "complete", json_boolean(end->complete));
     json_object_set_new(object, "unreachable", document_texts(end->unreachable, end->unreachable_count));
     document_print(object);
+}
+
+static void find_turn(const struct client *client, struct telling *telling)
+{
+    struct control_why *why = &telling->why;
+    if (!why->is_due || !why->has_run || why->status != LEDGER_OPEN)
+        return;
+    queues_ask_beside(client, why->job, &why->node, 1, &telling->queues);
+    telling->turn = queues_find_run(&telling->queues, why->node, &why->run);
+    if (!telling->turn || telling->turn->state == CONTROL_RUNNING)
+        return;
+    telling->standing = turn_sentence(telling->turn, clock_wall_ms());
+    why->reason = telling->standing.text;
 }
 
 static int tell(struct client *client, const struct control_request *request, struct telling *telling)
@@ -274,6 +293,7 @@ static int tell(struct client *client, const struct control_request *request, st
     }
     if (!telling->has_why)
         return client_end(client);
+    find_turn(client, telling);
     if (telling->why.is_due &&
         (telling->is_asked || why_upstream_came_ms(&telling->upstream) <= telling->why.due_ms))
         telling->upstream.is_found = false;
@@ -333,6 +353,7 @@ int commands_why(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = ask(line, name, &telling);
     json_decref(telling.story);
+    queues_deinit(&telling.queues);
     grid_deinit(&telling.grid);
     return status;
 }

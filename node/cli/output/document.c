@@ -81,7 +81,7 @@ json_t *document_labels(const struct labels *labels)
 
 static void print(json_t *value, size_t flags)
 {
-    json_dumpf(value, stdout, flags | JSON_ENCODE_ANY);
+    json_dumpf(value, stdout, flags | JSON_ENCODE_ANY | JSON_REAL_PRECISION(15));
     putchar('\n');
     json_decref(value);
 }

@@ -20,11 +20,23 @@ void grid_deinit(struct grid *grid)
     *grid = (struct grid){0};
 }
 
-void grid_add_colour(struct grid *grid, const char *text, enum terminal_colour colour)
+static void fill(struct grid_cell *cell, const char *text, enum terminal_colour colour)
 {
-    struct grid_cell *cell = APPEND(grid->cells, grid->cell_count, grid->cell_capacity);
     *cell = (struct grid_cell){.text = terminal_escape_text(text), .colour = colour};
     cell->width = terminal_width(cell->text);
+}
+
+void grid_add_colour(struct grid *grid, const char *text, enum terminal_colour colour)
+{
+    fill(APPEND(grid->cells, grid->cell_count, grid->cell_capacity), text, colour);
+}
+
+void grid_replace(struct grid *grid, size_t row, size_t column, const char *text, enum terminal_colour colour)
+{
+    size_t index = (row + 1) * grid->column_count + column;
+    assert(index < grid->cell_count);
+    free(grid->cells[index].text);
+    fill(&grid->cells[index], text, colour);
 }
 
 void grid_add(struct grid *grid, const char *text)

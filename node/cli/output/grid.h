@@ -8,7 +8,7 @@
 #include "node/cli/output/terminal.h"
 
 enum {
-    GRID_COLUMN_COUNT_MAX = 12,
+    GRID_COLUMN_COUNT_MAX = 16,
 };
 
 struct grid_cell {
@@ -32,6 +32,10 @@ void grid_deinit(struct grid *grid);
 void grid_add(struct grid *grid, const char *text);
 void grid_add_colour(struct grid *grid, const char *text, enum terminal_colour colour);
 void grid_add_format(struct grid *grid, const char *format, ...) PRINTF_LIKE(2, 3);
+
+// Of a cell that is filled; rows count from 0, without the heading.
+void grid_replace(struct grid *grid, size_t row, size_t column, const char *text,
+                  enum terminal_colour colour);
 
 size_t grid_row_count(const struct grid *grid); // without the heading
 void grid_print(const struct grid *grid, FILE *out);

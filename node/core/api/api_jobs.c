@@ -124,7 +124,7 @@ void api_jobs_done(struct api *api, struct answer *answer)
         answer->poll_ms = api->self->now_ms;
         return;
     }
-    answer_close(api->answers, answer, 0, "%s", "");
+    answer_finish_anyway(api->answers, answer);
 }
 
 static struct job *find_or_refuse(struct api *api, uint64_t client, const char *name)

@@ -145,7 +145,7 @@ bool answer_is_late(const struct answers *answers, uint64_t query)
     return !answer || answers->self->now_ms >= answer->deadline_ms;
 }
 
-void answer_finish(struct answers *answers, struct answer *answer, uint32_t exit_status)
+static void finish(struct answers *answers, struct answer *answer, uint32_t exit_status)
 {
     const char *names[LIMIT_TARGET_COUNT_MAX];
     size_t count = MIN_OF(answer->unreachable_count, COUNT_OF(names));
@@ -153,12 +153,22 @@ void answer_finish(struct answers *answers, struct answer *answer, uint32_t exit
         names[i] = answer->unreachable[i];
     struct control_reply reply = {.kind = CONTROL_REPLY_END,
                                   .last = true,
-                                  .exit_status = exit_status == 0 && count ? 5 : exit_status,
+                                  .exit_status = exit_status,
                                   .complete = count == 0,
                                   .unreachable = names,
                                   .unreachable_count = count};
     answer_reply(answers, answer->client, &reply);
     answer_end(answers, answer);
+}
+
+void answer_finish(struct answers *answers, struct answer *answer, uint32_t exit_status)
+{
+    finish(answers, answer, exit_status == 0 && answer->unreachable_count ? 5 : exit_status);
+}
+
+void answer_finish_anyway(struct answers *answers, struct answer *answer)
+{
+    finish(answers, answer, 0);
 }
 
 // The disk is asked again with the next step: rows of one query come after the writes before it.

@@ -131,6 +131,8 @@ void answer_close(struct answers *answers, struct answer *answer, uint32_t exit_
                   ...) PRINTF_LIKE(4, 5);
 // Or without words: names who could not be asked; exit status 5 then instead of 0.
 void answer_finish(struct answers *answers, struct answer *answer, uint32_t exit_status);
+// Names them too, for whoever has more to ask, but the answer is good without them: exit status 0.
+void answer_finish_anyway(struct answers *answers, struct answer *answer);
 
 // What happens meanwhile, for those who follow or wait.
 void answer_run_ended(struct answers *answers, const struct run_id *run);

@@ -1,0 +1,153 @@
+#include "node/cli/agent/queues.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/output/turn.h"
+
+static void keep_text(struct arena *arena, const char **text)
+{
+    *text = arena_text(arena, bytes_of_text(*text));
+}
+
+static void keep_resources(struct arena *arena, struct resources *resources)
+{
+    if (!resources->count)
+        return;
+    struct resources_item *items = arena_take(arena, resources->count, sizeof *items);
+    resources->items = memcpy(items, resources->items, resources->count * sizeof *items);
+}
+
+static void keep_node(struct queues *queues, const struct control_queue *queue)
+{
+    struct queues_node *node = APPEND(queues->nodes, queues->node_count, queues->node_capacity);
+    *node = (struct queues_node){.queue = *queue, .turn_index = queues->turn_count};
+    keep_text(&queues->arena, &node->queue.node);
+    keep_text(&queues->arena, &node->queue.discipline);
+    keep_resources(&queues->arena, &node->queue.capacity);
+    keep_resources(&queues->arena, &node->queue.used);
+}
+
+static void keep_turn(struct queues *queues, const struct control_turn *told)
+{
+    struct queues_node *node = &queues->nodes[queues->node_count - 1];
+    struct control_turn *turn = APPEND(queues->turns, queues->turn_count, queues->turn_capacity);
+    *turn = *told;
+    turn->node = node->queue.node;
+    keep_text(&queues->arena, &turn->job);
+    keep_text(&queues->arena, &turn->behind);
+    node->turn_count++;
+}
+
+static int compare_nodes(const void *a, const void *b)
+{
+    const struct queues_node *left = a, *right = b;
+    return strcmp(left->queue.node, right->queue.node);
+}
+
+bool queues_ask(struct client *client, const struct control_request *request, struct queues *queues)
+{
+    struct control_reply reply;
+    queues->arena.ceiling = SIZE_MAX;
+    client_send(client, request);
+    while (client_next(client, CONTROL_REPLY_END, &reply)) {
+        if (reply.kind == CONTROL_REPLY_QUEUE)
+            keep_node(queues, &reply.is.queue);
+        else if (reply.kind == CONTROL_REPLY_TURN && queues->node_count)
+            keep_turn(queues, &reply.is.turn);
+    }
+    if (queues->node_count)
+        qsort(queues->nodes, queues->node_count, sizeof *queues->nodes, compare_nodes);
+    return client->end.exit_status == COMMAND_DONE || client->end.exit_status == COMMAND_PARTIAL;
+}
+
+void queues_deinit(struct queues *queues)
+{
+    free(queues->nodes);
+    free(queues->turns);
+    arena_deinit(&queues->arena);
+    *queues = (struct queues){0};
+}
+
+static bool is_among(const char *name, const char *const *names, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(names[i], name) == 0)
+            return true;
+    return false;
+}
+
+void queues_ask_beside(const struct client *asked, const char *job, const char *const *nodes,
+                       size_t node_count, struct queues *queues)
+{
+    const char *names[CONTROL_NAME_COUNT_MAX];
+    struct control_request request = {
+        .kind = CONTROL_QUEUE, .job = job, .names = names, .limit = QUEUES_LIMIT_MAX};
+    struct control_reply reply;
+    struct client client;
+    queues->arena.ceiling = SIZE_MAX;
+    if (client_open_quietly(asked->directory, &client)) {
+        client_send(&client, &(struct control_request){.kind = CONTROL_MEMBERS});
+        while (client_next(&client, CONTROL_REPLY_MEMBER, &reply)) {
+            const char *name = reply.is.member.name;
+            if (reply.is.member.state == CONTROL_ALIVE && request.name_count < COUNT_OF(names) &&
+                (!nodes || is_among(name, nodes, node_count)) &&
+                !is_among(name, asked->end.unreachable, asked->end.unreachable_count))
+                names[request.name_count++] = arena_text(&queues->arena, bytes_of_text(name));
+        }
+    }
+    if (request.name_count)
+        (void)queues_ask(&client, &request, queues);
+    client_close(&client);
+}
+
+const struct queues_node *queues_find_node(const struct queues *queues, const char *name)
+{
+    const struct queues_node key = {.queue.node = name};
+    return queues->node_count ? bsearch(&key, queues->nodes, queues->node_count, sizeof key, compare_nodes)
+                              : NULL;
+}
+
+const struct control_turn *queues_find_run(const struct queues *queues, const char *name,
+                                           const struct run_id *run)
+{
+    const struct queues_node *node = queues_find_node(queues, name);
+    for (size_t i = 0; node && i < node->turn_count; i++)
+        if (run_id_equal(&queues->turns[node->turn_index + i].run, run))
+            return &queues->turns[node->turn_index + i];
+    return NULL;
+}
+
+uint64_t queues_count_more(const struct queues_node *node)
+{
+    uint64_t count = (uint64_t)node->queue.running + node->queue.frozen + node->queue.waiting;
+    return count > node->turn_count ? count - node->turn_count : 0;
+}
+
+static json_t *node_document(const struct queues *queues, const struct queues_node *node)
+{
+    const struct control_queue *queue = &node->queue;
+    json_t *object = json_object(), *runs = json_array();
+    for (size_t i = 0; i < node->turn_count; i++)
+        json_array_append_new(runs, turn_document(&queues->turns[node->turn_index + i]));
+    json_object_set_new(object, "node", document_text(queue->node));
+    json_object_set_new(object, "discipline", document_text(queue->discipline));
+    json_object_set_new(object, "is_own", json_boolean(queue->is_own));
+    json_object_set_new(object, "capacity", turn_resources_document(&queue->capacity));
+    json_object_set_new(object, "used", turn_resources_document(&queue->used));
+    json_object_set_new(object, "running", document_number(queue->running));
+    json_object_set_new(object, "frozen", document_number(queue->frozen));
+    json_object_set_new(object, "waiting", document_number(queue->waiting));
+    json_object_set_new(object, "runs", runs);
+    json_object_set_new(object, "more", document_number(queues_count_more(node)));
+    return object;
+}
+
+json_t *queues_document(const struct queues *queues, const struct control_reply *end)
+{
+    json_t *items = json_array();
+    for (size_t i = 0; i < queues->node_count; i++)
+        json_array_append_new(items, node_document(queues, &queues->nodes[i]));
+    return json_pack("{s:o, s:b, s:o}", "items", items, "complete", end->exit_status == COMMAND_DONE,
+                     "unreachable", document_texts(end->unreachable, end->unreachable_count));
+}

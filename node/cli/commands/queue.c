@@ -1,0 +1,135 @@
+// `queue`: what runs and what waits on each node; with --set, the discipline of the fleet.
+#include <stdio.h>
+
+#include "node/cli/agent/option.h"
+#include "node/cli/agent/queues.h"
+#include "node/cli/agent/session.h"
+#include "node/cli/commands.h"
+#include "node/cli/commands/key.h"
+#include "node/cli/output/grid.h"
+#include "node/cli/output/turn.h"
+#include "node/core/queue/discipline.h"
+#include "node/io/clock.h"
+
+static void print_head(const struct control_queue *queue)
+{
+    struct buffer used = {0};
+    turn_print_used(queue, &used);
+    print_line("%s: %s (%s); %s; %u running, %s%u waiting", queue->node, queue->discipline,
+               queue->is_own ? "its own" : "the fleet's", (const char *)used.data, queue->running,
+               queue->frozen ? print_format("%u frozen, ", queue->frozen).text : "", queue->waiting);
+    buffer_deinit(&used);
+}
+
+static void add_turn(struct grid *grid, const struct control_turn *turn, int64_t now_ms)
+{
+    grid_add_format(grid, "  %s", name_short_job(turn->job));
+    grid_add_colour(grid, turn_state(turn), turn_colour(turn));
+    grid_add_format(grid, "%u", turn->priority);
+    grid_add(grid, turn_span(turn->waited_ms).text);
+    grid_add(grid, turn_length(turn).text);
+    grid_add(grid, turn_start(turn, now_ms).text);
+    grid_add(grid, turn_end(turn, now_ms).text);
+    grid_add(grid, turn_behind(turn).text);
+}
+
+static void print_node(const struct queues *queues, const struct queues_node *node, int64_t now_ms)
+{
+    static const char *const HEADINGS[] = {"  JOB",  "STATE", ">PRIORITY", ">WAITED",
+                                           "LENGTH", "START", "END",       "BEHIND"};
+    struct grid grid;
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    for (size_t i = 0; i < node->turn_count; i++)
+        add_turn(&grid, &queues->turns[node->turn_index + i], now_ms);
+    print_head(&node->queue);
+    if (node->turn_count)
+        grid_print(&grid, stdout);
+    if (queues_count_more(node))
+        print_line("  and %llu more", (unsigned long long)queues_count_more(node));
+    grid_deinit(&grid);
+}
+
+static void print_screen(const struct queues *queues)
+{
+    int64_t now_ms = clock_wall_ms();
+    bool has_guess = false;
+    for (size_t i = 0; i < queues->node_count; i++) {
+        if (i && (queues->nodes[i - 1].turn_count || queues->nodes[i].turn_count))
+            printf("\n");
+        print_node(queues, &queues->nodes[i], now_ms);
+    }
+    for (size_t i = 0; i < queues->turn_count; i++)
+        has_guess |= queues->turns[i].is_guess && (queues->turns[i].start_ms || queues->turns[i].end_ms);
+    if (has_guess)
+        printf("\n~ is a guess: it rests on a length that is neither stated nor learnt yet\n");
+}
+
+static int show(const struct command_line *line)
+{
+    const char *names[CONTROL_NAME_COUNT_MAX];
+    struct control_request request = {.kind = CONTROL_QUEUE, .names = names};
+    struct client client = {0};
+    struct queues queues = {0};
+    while (request.name_count < COUNT_OF(names) &&
+           (names[request.name_count] = command_line_find_nth(line, "node", request.name_count))) {
+        if (!name_is_valid(bytes_of_text(names[request.name_count++])))
+            return print_usage("--node `%.80s` is no name of a node; `katydid members` lists them",
+                               names[request.name_count - 1]);
+    }
+    int status = option_count(line, "limit", QUEUES_LIMIT_MAX, &request.limit);
+    if (status == COMMAND_DONE)
+        status = client_open(line, &client);
+    bool is_told = status == COMMAND_DONE && queues_ask(&client, &request, &queues);
+    if (is_told && command_line_has(line, "json"))
+        document_print(queues_document(&queues, &client.end));
+    else if (is_told)
+        print_screen(&queues);
+    if (status == COMMAND_DONE)
+        status = client_end(&client);
+    queues_deinit(&queues);
+    client_close(&client);
+    return status;
+}
+
+static int sign_setting(const struct command_line *line, const char *discipline)
+{
+    struct authority_entry entry = {.change = AUTHORITY_SETTING, .setting = {DISCIPLINE_SETTING, discipline}};
+    struct session session;
+    struct key_root root = {0};
+    int status = session_open(line, &session);
+    if (status == COMMAND_DONE)
+        status = key_root_open(line, &session.trust, &root);
+    if (status == COMMAND_DONE) {
+        key_root_sign(&root, &entry, session_add(&session));
+        status = session_put(&session);
+    }
+    key_root_close(&root);
+    session_close(&session);
+    return status;
+}
+
+static int set(const struct command_line *line, const char *discipline)
+{
+    struct discipline_choice choice;
+    const char *wrong = discipline_parse(discipline, &choice);
+    if (command_line_has(line, "node") || command_line_has(line, "limit"))
+        return print_usage(
+            "--set is for the whole fleet and goes without --node and --limit; one node differs "
+            "by `katydid agent --queue`");
+    if (wrong)
+        return print_usage("--set %.80s: %s", discipline, wrong);
+    int status = sign_setting(line, discipline);
+    if (status == COMMAND_DONE && command_line_has(line, "json"))
+        document_print(json_pack("{s:o}", "discipline", document_text(discipline)));
+    else if (status == COMMAND_DONE)
+        print_line("the fleet's discipline is %s now; a node started with --queue keeps its own", discipline);
+    return status;
+}
+
+int commands_queue(const struct command_line *line)
+{
+    const char *discipline = command_line_find(line, "set");
+    if (!discipline && command_line_has(line, "root"))
+        return print_usage("--root goes with --set");
+    return discipline ? set(line, discipline) : show(line);
+}

@@ -1,0 +1,169 @@
+#include "node/cli/output/turn.h"
+
+#include <string.h>
+
+#include "proto/name.h"
+
+const char *turn_state(const struct control_turn *turn)
+{
+    return turn->state == CONTROL_RUNNING ? "running" : turn->state == CONTROL_FROZEN ? "frozen" : "waiting";
+}
+
+enum terminal_colour turn_colour(const struct control_turn *turn)
+{
+    return turn->state == CONTROL_RUNNING  ? TERMINAL_GREEN
+           : turn->state == CONTROL_FROZEN ? TERMINAL_BLUE
+                                           : TERMINAL_YELLOW;
+}
+
+// A prediction that time has overtaken is about to come true; it did not happen some seconds ago.
+static struct print_text describe_ahead(const struct control_turn *turn, int64_t at_ms, int64_t now_ms)
+{
+    if (at_ms < now_ms + 1000)
+        return print_format("any moment");
+    return print_format("in %s%s", turn->is_guess ? "about " : "",
+                        print_duration((at_ms - now_ms + 500) / 1000 * 1000).text);
+}
+
+static struct print_text describe_future(const struct control_turn *turn, int64_t now_ms)
+{
+    bool is_waiting = turn->state == CONTROL_WAITING;
+    struct print_text start = describe_ahead(turn, turn->start_ms, now_ms);
+    struct print_text end = describe_ahead(turn, turn->end_ms, now_ms);
+    if (is_waiting && !turn->start_ms)
+        return print_format("; its start is too far ahead to tell");
+    if (is_waiting)
+        return print_format("; to start %s%s%s", start.text, turn->end_ms ? ", end " : "",
+                            turn->end_ms ? end.text : "");
+    return turn->end_ms ? print_format("; to end %s", end.text) : (struct print_text){""};
+}
+
+struct turn_sentence turn_sentence(const struct control_turn *turn, int64_t now_ms)
+{
+    struct turn_sentence sentence;
+    bool is_frozen = turn->state == CONTROL_FROZEN, is_running = turn->state == CONTROL_RUNNING;
+    bool is_behind = turn->behind[0] && !is_running;
+    uint64_t span_ms = is_running ? turn->ran_ms : is_frozen ? turn->frozen_ms : turn->waited_ms;
+    snprintf(sentence.text, sizeof sentence.text, "%s for %s%s%s%s%s%s", turn_state(turn),
+             print_duration((int64_t)span_ms).text, is_behind ? " behind " : "",
+             is_behind ? name_short_job(turn->behind) : "",
+             is_behind ? print_format(", priority %u", turn->behind_priority).text : "",
+             is_frozen ? print_format(", having run %s", print_duration((int64_t)turn->ran_ms).text).text
+                       : "",
+             describe_future(turn, now_ms).text);
+    return sentence;
+}
+
+struct print_text turn_span(uint64_t span_ms)
+{
+    return span_ms ? print_duration((int64_t)span_ms) : print_format("-");
+}
+
+struct print_text turn_length(const struct control_turn *turn)
+{
+    struct print_text length = print_duration((int64_t)turn->length_ms);
+    if (turn->length_from == CONTROL_LENGTH_STATED)
+        return print_format("%s stated", length.text);
+    if (turn->length_from == CONTROL_LENGTH_LEARNT)
+        return print_format("%s +-%s learnt", length.text, print_duration((int64_t)turn->spread_ms).text);
+    return print_format("unknown");
+}
+
+static struct print_text describe_predicted(const struct control_turn *turn, int64_t at_ms, int64_t now_ms)
+{
+    if (!at_ms)
+        return print_format("-");
+    return print_format("%s%s", turn->is_guess ? "~" : "",
+                        print_relative(MAX_OF(at_ms, now_ms), now_ms).text);
+}
+
+struct print_text turn_start(const struct control_turn *turn, int64_t now_ms)
+{
+    if (turn->state != CONTROL_WAITING && turn->start_ms)
+        return print_relative(MIN_OF(turn->start_ms, now_ms), now_ms);
+    return describe_predicted(turn, turn->start_ms, now_ms);
+}
+
+struct print_text turn_end(const struct control_turn *turn, int64_t now_ms)
+{
+    return describe_predicted(turn, turn->end_ms, now_ms);
+}
+
+struct print_text turn_behind(const struct control_turn *turn)
+{
+    if (!turn->behind[0] || turn->state == CONTROL_RUNNING)
+        return (struct print_text){""};
+    return print_format("%s (%u)", name_short_job(turn->behind), turn->behind_priority);
+}
+
+static void print_share(const struct resources_item *whole, uint64_t amount, struct buffer *out)
+{
+    char used[RESOURCES_TEXT_ROOM], all[RESOURCES_TEXT_ROOM];
+    struct resources_item part = *whole;
+    part.amount = amount;
+    resources_print(&part, true, used);
+    resources_print(whole, true, all);
+    print_append(out, "%s %s/%s", whole->name, used, all);
+}
+
+void turn_print_used(const struct control_queue *queue, struct buffer *out)
+{
+    const struct resources_item slots = {RESOURCES_SLOTS,
+                                         resources_capacity(&queue->capacity, RESOURCES_SLOTS)};
+    print_share(&slots, resources_amount(&queue->used, RESOURCES_SLOTS), out);
+    for (int is_idle = 0; is_idle <= 1; is_idle++) {
+        for (size_t i = 0; i < queue->capacity.count; i++) {
+            const struct resources_item *item = &queue->capacity.items[i];
+            uint64_t amount = resources_amount(&queue->used, item->name);
+            if (strcmp(item->name, RESOURCES_SLOTS) == 0 || (amount == 0) != is_idle)
+                continue;
+            buffer_add_text(out, ", ");
+            print_share(item, amount, out);
+        }
+    }
+    buffer_add_u8(out, 0);
+}
+
+json_t *turn_document(const struct control_turn *turn)
+{
+    if (!turn)
+        return json_null();
+    json_t *object = json_object();
+    bool is_learnt = turn->length_from == CONTROL_LENGTH_LEARNT;
+    bool is_known = turn->length_from != CONTROL_LENGTH_UNKNOWN;
+    json_object_set_new(object, "run", document_hex(&turn->run, sizeof turn->run));
+    json_object_set_new(object, "job", document_text(name_short_job(turn->job)));
+    json_object_set_new(object, "node", document_text(turn->node));
+    json_object_set_new(object, "state", json_string(turn_state(turn)));
+    json_object_set_new(object, "priority", document_number(turn->priority));
+    json_object_set_new(object, "due", document_time(turn->due_ms));
+    json_object_set_new(object, "waited_ms", document_number(turn->waited_ms));
+    json_object_set_new(object, "ran_ms", document_number(turn->ran_ms));
+    json_object_set_new(object, "frozen_ms", document_number(turn->frozen_ms));
+    json_object_set_new(object, "length_ms", is_known ? document_number(turn->length_ms) : json_null());
+    json_object_set_new(object, "spread_ms", is_learnt ? document_number(turn->spread_ms) : json_null());
+    json_object_set_new(object, "length_from",
+                        json_string(is_learnt  ? "learnt"
+                                    : is_known ? "stated"
+                                               : "unknown"));
+    json_object_set_new(object, "start", document_time(turn->start_ms));
+    json_object_set_new(object, "end", document_time(turn->end_ms));
+    json_object_set_new(object, "is_guess", json_boolean(turn->is_guess));
+    json_object_set_new(object, "behind",
+                        turn->behind[0] ? document_text(name_short_job(turn->behind)) : json_null());
+    json_object_set_new(object, "behind_priority",
+                        turn->behind[0] ? document_number(turn->behind_priority) : json_null());
+    return object;
+}
+
+json_t *turn_resources_document(const struct resources *resources)
+{
+    json_t *object = json_object();
+    for (size_t i = 0; i < resources->count; i++) {
+        const struct resources_item *item = &resources->items[i];
+        bool is_cpu = strcmp(item->name, RESOURCES_CPU) == 0;
+        json_object_set_new(object, item->name,
+                            is_cpu ? json_real((double)item->amount / 1000) : document_number(item->amount));
+    }
+    return object;
+}
