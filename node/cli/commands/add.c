@@ -3,6 +3,7 @@
 
 #include "crdt/scope.h"
 #include "node/cli/agent/cycle.h"
+#include "node/cli/agent/demand.h"
 #include "node/cli/agent/job_view.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/agent/session.h"
@@ -142,6 +143,8 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
                                name_short_job(name), name_short_job(name));
     if (status == COMMAND_DONE)
         status = cycle_check(&session, definition);
+    if (status == COMMAND_DONE)
+        status = demand_check(&session, definition);
     if (status == COMMAND_DONE)
         status = put_job(line, &session, job, preview);
     // A job nobody may run is taken all the same: the node may come later. But it is said.

@@ -5,6 +5,7 @@
 
 #include "crdt/scope.h"
 #include "node/cli/agent/cycle.h"
+#include "node/cli/agent/demand.h"
 #include "node/cli/agent/job_view.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/agent/session.h"
@@ -230,6 +231,17 @@ static int check_circles(struct plan *plan)
     return status;
 }
 
+static int check_demands(struct plan *plan)
+{
+    struct demand_nodes nodes = {0};
+    int status = COMMAND_DONE;
+    for (size_t i = 0; status == COMMAND_DONE && i < plan->count; i++)
+        if (plan->steps[i].kind == STEP_ADDED || plan->steps[i].kind == STEP_CHANGED)
+            status = demand_check_among(&plan->session, &plan->steps[i].wanted->definition, &nodes);
+    demand_nodes_deinit(&nodes);
+    return status;
+}
+
 static int make_plan(const struct command_line *line, struct plan *plan)
 {
     struct session *session = &plan->session;
@@ -361,6 +373,8 @@ int commands_apply(const struct command_line *line)
         status = make_plan(line, &plan);
     if (status == COMMAND_DONE)
         status = check_circles(&plan);
+    if (status == COMMAND_DONE)
+        status = check_demands(&plan);
     if (status == COMMAND_DONE)
         status = carry_out(line, &plan);
     forget(&plan);

@@ -8,6 +8,7 @@
 
 #include "crdt/scope.h"
 #include "node/cli/agent/cycle.h"
+#include "node/cli/agent/demand.h"
 #include "node/cli/agent/job_view.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
@@ -127,7 +128,12 @@ static int take_back(struct editing *editing)
         return COMMAND_DONE;
     }
     status = check_base(editing);
-    if (status == COMMAND_DONE && (status = cycle_check(editing->session, &job->definition)) != COMMAND_DONE)
+    if (status != COMMAND_DONE)
+        return status;
+    status = cycle_check(editing->session, &job->definition);
+    if (status == COMMAND_DONE)
+        status = demand_check(editing->session, &job->definition);
+    if (status != COMMAND_DONE)
         print_notice("your text is in %s", editing->path);
     return status == COMMAND_DONE ? sign_and_put(editing, &job->definition) : status;
 }

@@ -12,6 +12,7 @@
 #include "node/cli/output/document.h"
 #include "node/cli/output/grid.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/turn.h"
 
 static const char *confined_text(enum member_confined confined)
 {
@@ -197,6 +198,7 @@ static json_t *member_document(const struct control_member *member)
     json_object_set_new(object, "state", json_string(state_text(member->state)));
     json_object_set_new(object, "address", document_text_or_null(member->address));
     json_object_set_new(object, "labels", document_labels(&member->labels));
+    json_object_set_new(object, "capacity", turn_resources_document(&member->capacity));
     json_object_set_new(object, "self", json_boolean(member->self));
     json_object_set_new(object, "clock_offset_ms",
                         member->clock_known ? json_integer(member->clock_offset_ms) : json_null());

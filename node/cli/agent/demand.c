@@ -1,0 +1,145 @@
+#include "node/cli/agent/demand.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/output/print.h"
+
+static const void *copy(struct arena *arena, const void *items, size_t count, size_t size)
+{
+    return count ? memcpy(arena_take(arena, count, size), items, count * size) : NULL;
+}
+
+static void keep(struct demand_nodes *nodes, const struct control_member *told)
+{
+    struct arena *arena = &nodes->arena;
+    const struct labels *labels = &told->labels;
+    const struct resources *capacity = &told->capacity;
+    *APPEND(nodes->members, nodes->count, nodes->capacity) = (struct control_member){
+        .name = arena_text(arena, bytes_of_text(told->name)),
+        .labels = {copy(arena, labels->items, labels->count, sizeof *labels->items), labels->count},
+        .capacity = {copy(arena, capacity->items, capacity->count, sizeof *capacity->items),
+                     capacity->count}};
+}
+
+static int ask(struct client *client, struct demand_nodes *nodes)
+{
+    struct control_reply reply;
+    nodes->is_asked = true;
+    nodes->arena.ceiling = SIZE_MAX;
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
+        if (reply.is.member.state != CONTROL_LEFT)
+            keep(nodes, &reply.is.member);
+    return client_end(client);
+}
+
+static bool may_run(const struct signer *signer, const struct definition *definition,
+                    const struct control_member *member)
+{
+    const struct scope *scope = &signer->operator_->grants[signer->operator_->grant_count - 1].scope;
+    return labels_cover(&member->labels, &scope->labels) &&
+           labels_cover(&member->labels, &definition->where) &&
+           (!definition->node[0] || strcmp(definition->node, member->name) == 0);
+}
+
+// The shares of each resource that it lacks, summed: bytes and cores cannot be added otherwise.
+static double distance_of(const struct control_member *member, const struct resources *demand)
+{
+    double distance = 0;
+    for (size_t i = 0; i < demand->count; i++) {
+        const struct resources_item *item = &demand->items[i];
+        uint64_t amount = resources_capacity(&member->capacity, item->name);
+        if (amount < item->amount)
+            distance += (double)(item->amount - amount) / (double)item->amount;
+    }
+    return distance;
+}
+
+static struct print_text describe(const struct resources_item *item, bool is_short)
+{
+    char amount[RESOURCES_TEXT_ROOM];
+    resources_print(item, is_short, amount);
+    return item->amount ? print_format("%s=%s", item->name, amount) : print_format("no %s", item->name);
+}
+
+static void describe_lacks(const struct control_member *member, const struct resources *demand,
+                           struct buffer *out)
+{
+    const char *joint = "";
+    for (size_t i = 0; i < demand->count; i++) {
+        struct resources_item had = demand->items[i];
+        had.amount = resources_capacity(&member->capacity, had.name);
+        if (had.amount >= demand->items[i].amount)
+            continue;
+        print_append(out, "%s%s", joint, describe(&had, true).text);
+        joint = " and ";
+    }
+}
+
+struct verdict {
+    const struct control_member *nearest; // NULL: none has told what it has
+    const struct control_member *silent;  // one that has not
+    bool is_narrowed;                     // the job may not run everywhere
+};
+
+static int refuse(const struct definition *definition, const struct verdict *verdict)
+{
+    const struct resources *demand = &definition->demand;
+    const struct resources_item *lack = resources_find_lack(&verdict->nearest->capacity, demand);
+    struct buffer text = {0};
+    char job[NAME_JOB_ROOM];
+    name_join_job(definition->namespace_name, definition->name, job);
+    for (size_t i = 0; i < demand->count; i++)
+        print_append(&text, "%s%s", i ? " with " : "", describe(&demand->items[i], false).text);
+    print_append(&text, " fits no node%s; the nearest is %s with ",
+                 verdict->is_narrowed ? " that the job may run on" : "", verdict->nearest->name);
+    describe_lacks(verdict->nearest, demand, &text);
+    if (verdict->silent)
+        print_append(&text, ", and %s has not told what it has", verdict->silent->name);
+    if (strcmp(lack->name, RESOURCES_SLOTS) == 0)
+        print_append(&text, "; demand less, or start an agent with --slots %u", (unsigned)lack->amount);
+    else
+        print_append(&text, "; demand less, or start an agent with --resource %s",
+                     describe(lack, false).text);
+    print_failure("%s: %.*s", name_short_job(job), (int)text.size, (const char *)text.data);
+    buffer_deinit(&text);
+    return COMMAND_FAILED;
+}
+
+int demand_check_among(struct session *session, const struct definition *definition,
+                       struct demand_nodes *nodes)
+{
+    const struct resources *demand = &definition->demand;
+    struct verdict verdict = {0};
+    int status = demand->count && !nodes->is_asked ? ask(&session->client, nodes) : COMMAND_DONE;
+    if (status != COMMAND_DONE || !demand->count)
+        return status;
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct control_member *member = &nodes->members[i];
+        if (!may_run(&session->signer, definition, member))
+            verdict.is_narrowed = true;
+        else if (!resources_find_lack(&member->capacity, demand))
+            return COMMAND_DONE;
+        else if (!member->capacity.count)
+            verdict.silent = member;
+        else if (!verdict.nearest || distance_of(member, demand) < distance_of(verdict.nearest, demand))
+            verdict.nearest = member;
+    }
+    return verdict.nearest ? refuse(definition, &verdict) : COMMAND_DONE;
+}
+
+int demand_check(struct session *session, const struct definition *definition)
+{
+    struct demand_nodes nodes = {0};
+    int status = demand_check_among(session, definition, &nodes);
+    demand_nodes_deinit(&nodes);
+    return status;
+}
+
+void demand_nodes_deinit(struct demand_nodes *nodes)
+{
+    free(nodes->members);
+    arena_deinit(&nodes->arena);
+    *nodes = (struct demand_nodes){0};
+}

@@ -1,0 +1,24 @@
+// demand.h - a job that demands more than any of its nodes has is refused before it is signed.
+//
+// A node counts by the capacity it told last, also while it is away. A job for which no node has told any is
+// taken, like every job whose node may come later.
+#ifndef NODE_CLI_AGENT_DEMAND_H
+#define NODE_CLI_AGENT_DEMAND_H
+
+#include "node/cli/agent/session.h"
+
+struct demand_nodes { // zeroed at first; the agent is asked when the first job has a demand, and once
+    struct control_member *members; // owned: name, labels and capacity
+    size_t count, capacity;
+    struct arena arena; // what they point into
+    bool is_asked;
+};
+
+// A command_status; a refusal names the nearest node on stderr. The session is one that signs.
+int demand_check(struct session *session, const struct definition *definition) WARN_UNUSED;
+// The same, for one of many.
+int demand_check_among(struct session *session, const struct definition *definition,
+                       struct demand_nodes *nodes) WARN_UNUSED;
+void demand_nodes_deinit(struct demand_nodes *nodes);
+
+#endif
