@@ -157,6 +157,14 @@ static const struct command_option QUEUE[] = {
     {"root", "FILE", false, "with --set: the root key (default root.key among your keys)"},
 };
 
+static const struct command_option TOP[] = {
+    {"span", "DUR", false, "how far the timeline looks back (default 1m)"},
+};
+
+static const struct command_option TIMELINE[] = {
+    {"since", "TIME", false, "from then on, like 10m or 02:00 (default: what ran in the last hour)"},
+};
+
 static const struct command_option LOGS[] = {
     {"follow", NULL, false, "go on until the run ends"},
     {"raw", NULL, false, "the bytes as they are, also those that move the cursor"},
@@ -403,6 +411,22 @@ static const struct command COMMANDS[] = {
         .example = "queue --node nas",
         OPTIONS(QUEUE),
         .run = commands_queue,
+    },
+    {
+        .name = "top",
+        .arguments = {"", 0, 0},
+        .help = "nodes, queues and runs, live; q quits",
+        .example = "top --span 10m",
+        OPTIONS(TOP),
+        .run = commands_top,
+    },
+    {
+        .name = "timeline",
+        .arguments = {"", 0, 0},
+        .help = "what ran and waited on which node, as bars over time",
+        .example = "timeline --since 10m",
+        OPTIONS(TIMELINE),
+        .run = commands_timeline,
     },
     {
         .name = "logs",

@@ -40,6 +40,8 @@ int commands_run(const struct command_line *line);
 int commands_runs(const struct command_line *line);
 int commands_show(const struct command_line *line);
 int commands_status(const struct command_line *line);
+int commands_timeline(const struct command_line *line);
+int commands_top(const struct command_line *line);
 int commands_version(const struct command_line *line);
 int commands_why(const struct command_line *line);
 

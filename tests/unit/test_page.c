@@ -1,0 +1,58 @@
+// test_page.c - a page holds nothing wider than it is, and nothing that a terminal would obey.
+#include "node/cli/output/page.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+static void check(struct page *page, const char *expected)
+{
+    buffer_add_u8(&page->text, 0);
+    assert_string_equal((const char *)page->text.data, expected);
+    page_deinit(page);
+}
+
+static void what_a_peer_says_moves_no_cursor(void **state)
+{
+    (void)state;
+    struct page page = {.width = 80};
+    page_add(&page, "a\x1b[2J\n\xff", TERMINAL_RED);
+    page_end_line(&page);
+    check(&page, "a\\x1b[2J\\n\\xff\n");
+}
+
+static void a_cut_leaves_whole_characters_and_the_columns_in_line(void **state)
+{
+    (void)state;
+    struct page page = {.width = 8};
+    page_add_within(&page, "\u65e5\u672c\u8a9e", TERMINAL_PLAIN, 4);
+    page_add(&page, "abcde", TERMINAL_PLAIN);
+    page_add(&page, "beyond", TERMINAL_PLAIN);
+    page_end_line(&page);
+    check(&page, "\u65e5> abc>\n");
+}
+
+static void the_widest_column_gives_way(void **state)
+{
+    (void)state;
+    static const char *const HEADINGS[] = {"JOB", ">N"};
+    struct page page = {.width = 14};
+    struct grid grid;
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    grid_add(&grid, "a-very-long-name");
+    grid_add(&grid, "100");
+    page_add_grid(&page, &grid, 1);
+    grid_deinit(&grid);
+    check(&page, "JOB          N\na-very-l>  100\n");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(what_a_peer_says_moves_no_cursor),
+        cmocka_unit_test(a_cut_leaves_whole_characters_and_the_columns_in_line),
+        cmocka_unit_test(the_widest_column_gives_way),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
