@@ -26,6 +26,7 @@
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/replication.h"
+#include "node/core/schedule/admission.h"
 #include "node/core/schedule/recovery.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/outbox.h"
@@ -71,6 +72,12 @@ enum {
     LIARS_ARE_BELIEVED,
     COPIES_ARE_NOT_HEARD,
     COPIES_FORGET_IT,
+    DEMANDS_ARE_IGNORED,
+    ALL_ARE_PREEMPTIBLE,
+    THAWS_ARE_NOT_SAID,
+    ENDS_WAKE_NOBODY,
+    QUEUED_DO_NOT_COUNT,
+    WAITING_IS_NOT_TOLD,
 };
 
 const struct plant plants[] = {
@@ -120,6 +127,15 @@ const struct plant plants[] = {
                                   .is_slow = true},
     [COPIES_FORGET_IT - 1] = {"reborn", 11, "a copy that begins anew takes itself for the node",
                               .is_slow = true},
+    [DEMANDS_ARE_IGNORED - 1] = {"demand", 8, "a run takes one slot, whatever it demands", .is_slow = true},
+    [ALL_ARE_PREEMPTIBLE - 1] = {"frozen", 8, "runs are frozen though their job forbids it", .is_slow = true},
+    [THAWS_ARE_NOT_SAID - 1] = {"thaw", 5, "the runner is not told that a frozen run goes on",
+                                .is_slow = true},
+    [ENDS_WAKE_NOBODY - 1] = {"idle", 5, "the queue is not looked at when a run ends", .is_slow = false},
+    [QUEUED_DO_NOT_COUNT - 1] = {"parallel", 8, "a run that waits for its turn does not make its job busy",
+                                 .is_slow = true},
+    [WAITING_IS_NOT_TOLD - 1] = {"unlimited", 5, "what has waited too long is dropped without an outcome",
+                                 .is_slow = true},
 };
 const size_t plant_count = COUNT_OF(plants);
 
@@ -442,4 +458,53 @@ void __wrap_learn_row(struct intake *intake, const struct event_row *row)
                 MAX_OF(job->slots[trigger].decided_ms, row->is.claim.occurrence.due_ms);
     }
     __real_learn_row(intake, row);
+}
+
+WRAP(struct queue_entry *, queue_add, struct queue *queue, const struct queue_wish *wish,
+     const struct resources *demand, uint64_t now_ms);
+
+struct queue_entry *__wrap_queue_add(struct queue *queue, const struct queue_wish *wish,
+                                     const struct resources *demand, uint64_t now_ms)
+{
+    struct queue_wish changed = *wish;
+    if (is_planted(ALL_ARE_PREEMPTIBLE))
+        changed.preemptible = DEFINITION_PREEMPTIBLE_YES;
+    return __real_queue_add(queue, &changed,
+                            is_planted(DEMANDS_ARE_IGNORED) ? &(struct resources){0} : demand, now_ms);
+}
+
+WRAP(void, queue_remove, struct queue *queue, struct queue_entry *entry);
+
+void __wrap_queue_remove(struct queue *queue, struct queue_entry *entry)
+{
+    uint64_t look_ms = queue->look_ms;
+    __real_queue_remove(queue, entry);
+    if (is_planted(ENDS_WAKE_NOBODY))
+        queue->look_ms = look_ms;
+}
+
+WRAP(void, runs_signal, struct runs *runs, const struct run *run, enum frame_signal action);
+
+void __wrap_runs_signal(struct runs *runs, const struct run *run, enum frame_signal action)
+{
+    if (!is_planted(THAWS_ARE_NOT_SAID) || action != FRAME_CONTINUE)
+        __real_runs_signal(runs, run, action);
+}
+
+WRAP(bool, schedule_waits_for_nothing, const struct schedule *schedule, const struct job *job,
+     const struct jobs_pending *pending);
+
+bool __wrap_schedule_waits_for_nothing(const struct schedule *schedule, const struct job *job,
+                                       const struct jobs_pending *pending)
+{
+    return (is_planted(QUEUED_DO_NOT_COUNT) && job->queued && !job->live) ||
+           __real_schedule_waits_for_nothing(schedule, job, pending);
+}
+
+WRAP(void, admission_give_up, struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+
+void __wrap_admission_give_up(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    if (!is_planted(WAITING_IS_NOT_TOLD))
+        __real_admission_give_up(schedule, job, pending);
 }

@@ -134,6 +134,7 @@ void support_room_init(struct support_room *room)
     support_table_init(&room->paper);
     connect(room);
     start_self(room);
+    dispatch_begin(&room->schedule, NULL);
     const struct gossip_options options = {
         .self = room->self.id, .now_ms = room->self.now_ms, .wall_ms = room->self.wall_ms};
     room->fleet.gossip = gossip_new(&options);

@@ -125,6 +125,7 @@ static void to_cancel_ends_what_runs_and_what_waits(void **state)
     (void)state;
     support_room_pass(room, MINUTE_MS);
     schedule_wake(&room->schedule, job);
+    dispatch_run(&room->schedule);
     assert_int_equal(room->runs.count, 1);
     const struct order run = order_of(ORDER_RUN);
     give(&run);

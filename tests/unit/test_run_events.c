@@ -23,6 +23,7 @@ static struct run *start(struct definition definition)
     job = support_room_job(room, &definition);
     support_room_pass(room, MINUTE_MS);
     schedule_wake(&room->schedule, job);
+    dispatch_run(&room->schedule);
     assert_int_equal(room->runs.count, 1);
     support_room_forget(room);
     return room->runs.items[0];
@@ -165,6 +166,7 @@ static void a_failed_run_is_followed_by_its_retry(void **state)
     tell(run, (struct frame){.kind = FRAME_STARTED, .started_ms = room->self.wall_ms});
     close_output(run);
     tell(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 1});
+    dispatch_run(&room->schedule);
     const struct frame *again = support_room_next_frame(room, FRAME_START);
     assert_int_equal(again->start.attempt, 2);
     assert_int_equal(again->start.cause, FRAME_RETRY);

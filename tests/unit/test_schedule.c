@@ -1,5 +1,4 @@
 // test_schedule.c - from a due time to a start: claimed ahead, started on time, once.
-#include "node/core/schedule/launch.h"
 #include "node/core/schedule/schedule.h"
 #include "tests/unit/support_room.h"
 
@@ -31,6 +30,7 @@ static void wake_at(struct job *job, int64_t ms)
 {
     support_room_pass(room, SUPPORT_WALL_MS + ms - room->self.wall_ms);
     schedule_wake(&room->schedule, job);
+    dispatch_run(&room->schedule);
 }
 
 static const struct ledger_claim *claim_at(size_t at)
@@ -141,15 +141,15 @@ static void a_machine_that_runs_all_it_can_starts_no_more(void **state)
     (void)state;
     struct definition definition = support_definition("other");
     struct job *busy = support_room_job(room, &definition), *job = job_at(&every_minute);
-    const struct jobs_pending pending = {
-        .key = schedule_key(&room->schedule, busy, &busy->slots[0], SUPPORT_WALL_MS), .attempt = 1};
-    room->self.slots = 1;
-    launch_run(&room->schedule, busy, &pending);
+    const struct hash order = {{7}};
+    queue_set_processes(&room->jobs.queue, 1);
+    schedule_order(&room->schedule, busy, &order, 0);
+    wake_at(busy, 0);
     wake_at(job, MINUTE_MS);
     assert_int_equal(room->runs.count, 1);
-    assert_int_equal(next_wake_ms(), MINUTE_MS + SCHEDULE_FULL_MS);
+    assert_int_equal(job->queued, 1);
     runs_remove(&room->runs, room->runs.items[0]);
-    wake_at(job, MINUTE_MS + SCHEDULE_FULL_MS);
+    dispatch_run(&room->schedule);
     assert_string_equal(room->runs.items[0]->job, "main/backup");
 }
 
@@ -176,6 +176,7 @@ static void an_order_starts_once_however_often_it_is_told(void **state)
     schedule_order(&room->schedule, job, &order, 0);
     assert_int_equal(room->ledger.writer.claim_count, 1);
     schedule_run_due(&room->schedule);
+    dispatch_run(&room->schedule);
     const struct frame *start = support_room_next_frame(room, FRAME_START);
     assert_int_equal(start->start.cause, FRAME_ORDERED);
     assert_memory_equal(&start->start.cause_record, &order, sizeof order);

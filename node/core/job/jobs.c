@@ -13,6 +13,7 @@
 #include "node/core/self/self.h"
 #include "node/core/self/zones.h"
 #include "proto/definition.h"
+#include "proto/frame.h"
 #include "proto/member.h"
 #include "proto/sorted.h"
 
@@ -221,11 +222,19 @@ void jobs_set_problem(struct job *job, const char *format, ...)
     job->problem = base_copy_text(text);
 }
 
+uint8_t jobs_pending_cause(const struct jobs *jobs, const struct jobs_pending *pending)
+{
+    uint64_t waited_ms =
+        pending->entry ? queue_entry_spent_ms(pending->entry, QUEUE_WAITING, jobs->self->now_ms) : 0;
+    return waited_ms >= JOBS_QUEUED_MS ? FRAME_QUEUED : pending->cause;
+}
+
 void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *pending)
 {
     if (!pending->entry)
         return;
     assert(job->queued > 0);
+    pending->cause = jobs_pending_cause(jobs, pending);
     queue_remove(&jobs->queue, pending->entry);
     pending->entry = NULL;
     job->queued--;
@@ -240,6 +249,12 @@ void jobs_leave_queue_all(struct jobs *jobs, struct job *job)
 
 void jobs_clear_pending(struct jobs *jobs, struct job *job)
 {
+    for (size_t i = 0; job->queued && i < job->pending_count; i++) {
+        const struct jobs_pending *pending = &job->pending[i];
+        struct known_due *due = known_find(&job->known, &pending->key);
+        if (due && pending->entry && jobs_pending_cause(jobs, pending) == FRAME_QUEUED)
+            due->queued_ms = pending->start_ms;
+    }
     jobs_leave_queue_all(jobs, job);
     free(job->pending);
     job->pending = NULL;

@@ -85,7 +85,10 @@ struct jobs_early { // somebody took the job although it was not its turn (owner
 
 #define JOBS_WAITING "waiting" // so begins a problem that time will mend
 
-enum { JOBS_ZONE_MS = 1000 }; // reading a time zone takes less
+enum {
+    JOBS_ZONE_MS = 1000,   // reading a time zone takes less
+    JOBS_QUEUED_MS = 1000, // to have waited for less is not worth a word
+};
 
 struct jobs_last {  // how it went last
     int64_t due_ms; // 0: not known
@@ -231,10 +234,13 @@ void jobs_note_last(struct jobs_last *last, enum ledger_status status, int64_t d
 bool jobs_went_wrong(const struct jobs_last *last);
 
 void jobs_add_pending(struct job *job, const struct jobs_pending *pending); // in its place by start_ms
+// Why it starts now, as the runner is to be told: having waited for its turn, it may be late.
+uint8_t jobs_pending_cause(const struct jobs *jobs, const struct jobs_pending *pending);
 // To be called for each that is taken out of `pending`; one that stays may come to the queue again.
 void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *pending);
 void jobs_leave_queue_all(struct jobs *jobs, struct job *job);
-void jobs_clear_pending(struct jobs *jobs, struct job *job); // all go, and their memory
+void jobs_clear_pending(struct jobs *jobs,
+                        struct job *job);     // all go, and their memory; see known_due.queued_ms
 void jobs_clear_slot(struct jobs_slot *slot); // what was compiled of the trigger; what is decided stays
 void jobs_free_slots(struct job *job);
 

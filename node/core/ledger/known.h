@@ -39,9 +39,11 @@ struct known_key { // which due time of the job
 
 struct known_due {
     struct known_key key;
-    enum ledger_status status;      // of all that ended; open where nothing did
-    enum ledger_status verdict;     // the highest one; not open: nothing is to follow
-    int64_t settled_ms;             // wall time of the last result or verdict
+    enum ledger_status status;  // of all that ended; open where nothing did
+    enum ledger_status verdict; // the highest one; not open: nothing is to follow
+    int64_t settled_ms;         // wall time of the last result or verdict
+    int64_t
+        queued_ms; // wall: this process had it in its run queue since then, until it had to take the job anew
     struct known_attempt *attempts; // owned, by number, then run
     size_t attempt_count, attempt_capacity;
 };

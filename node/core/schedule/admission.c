@@ -45,13 +45,6 @@ void admission_adopt(struct schedule *schedule, struct job *job, struct run *run
                 schedule->self->now_ms);
 }
 
-enum frame_cause admission_cause(const struct schedule *schedule, const struct jobs_pending *pending)
-{
-    uint64_t waited_ms =
-        pending->entry ? queue_entry_spent_ms(pending->entry, QUEUE_WAITING, schedule->self->now_ms) : 0;
-    return waited_ms >= ADMISSION_TOLD_MS ? FRAME_QUEUED : (enum frame_cause)pending->cause;
-}
-
 // Past due times that an order made anew wait for each other, for days if need be.
 int64_t admission_limit_ms(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending)
@@ -88,7 +81,7 @@ static void print_seconds(uint64_t span_ms, char out[DURATION_TEXT_SIZE])
 // too much to do on which they wait.
 void admission_tell(const struct job *job, const struct run *run, char out[ADMISSION_TEXT_ROOM])
 {
-    uint64_t told_ms = job && coalesce_step_ms(job, &run->key) ? COALESCE_BLOCK_MS : ADMISSION_TOLD_MS;
+    uint64_t told_ms = job && coalesce_step_ms(job, &run->key) ? COALESCE_BLOCK_MS : JOBS_QUEUED_MS;
     char span[DURATION_TEXT_SIZE];
     int size = 0;
     out[0] = 0;

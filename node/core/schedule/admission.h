@@ -14,7 +14,6 @@ struct schedule;
 
 enum {
     ADMISSION_UNKNOWN_MS = 1000, // a length that nobody knows: short, so that it is soon learnt
-    ADMISSION_TOLD_MS = 1000,    // to have waited for less is not worth a word
     ADMISSION_TEXT_ROOM = 320,
 };
 
@@ -22,8 +21,6 @@ void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pen
 // A run of the network process before this one takes its room.
 void admission_adopt(struct schedule *schedule, struct job *job, struct run *run);
 
-// Why it starts now, as the runner is to be told: having waited, it may be late.
-enum frame_cause admission_cause(const struct schedule *schedule, const struct jobs_pending *pending);
 // Wall time after which it waits no longer, for its turn or for a run of its job; INT64_MAX: no limit.
 int64_t admission_limit_ms(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending);

@@ -74,6 +74,7 @@ struct plan { // what is to be done about one due time
     bool ends_machines; // ledger/retry.h
     struct retry_machines ended;
     bool is_after_loss;
+    int64_t queued_ms; // it was waiting for its turn here since then, and goes on with that; 0: no
 };
 
 static bool is_reported(const struct schedule *schedule, const struct job *job,
@@ -154,8 +155,9 @@ static enum ledger_status verdict_of(const struct schedule *schedule, const stru
     bool is_current =
         plan->key.schedule_version == job->schedule_version || plan->key.trigger == OCCURRENCE_ORDER;
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    bool is_too_late = plan->first_ms + window_ms(schedule, job, plan) < schedule->self->wall_ms ||
-                       start_time_is_over(schedule->jobs, job, &plan->key);
+    bool is_too_late =
+        (!plan->queued_ms && plan->first_ms + window_ms(schedule, job, plan) < schedule->self->wall_ms) ||
+        start_time_is_over(schedule->jobs, job, &plan->key);
     enum ledger_status given_up = plan->may_have_run ? LEDGER_LOST : LEDGER_MISSED;
     if (is_cancelled(schedule, job, due, plan->since_ms))
         return LEDGER_CANCELLED;
@@ -166,7 +168,7 @@ static enum ledger_status verdict_of(const struct schedule *schedule, const stru
         return LEDGER_LOST;
     if (!is_current || is_too_late || known_last_attempt(due) >= LIMIT_ATTEMPT_MAX)
         return LEDGER_MISSED;
-    return is_overtaken(schedule, job, plan) ? given_up : LEDGER_OPEN;
+    return !plan->queued_ms && is_overtaken(schedule, job, plan) ? given_up : LEDGER_OPEN;
 }
 
 static void close_due(struct schedule *schedule, struct job *job, const struct plan *plan,
@@ -200,12 +202,16 @@ static void claim_again(struct schedule *schedule, struct job *job, const struct
                              : attempt > 1                              ? FRAME_RETRY
                              : plan->start_ms < schedule->self->wall_ms ? FRAME_CATCH_UP
                                                                         : FRAME_SCHEDULED;
-    const struct jobs_pending pending = {.key = plan->key,
-                                         .attempt = attempt,
-                                         .start_ms =
-                                             MAX_OF(MAX_OF(plan->start_ms, schedule->self->wall_ms),
-                                                    plan->key.due_ms), // the clock may have fallen back
-                                         .cause = (uint8_t)cause};
+    struct jobs_pending pending = {.key = plan->key,
+                                   .attempt = attempt,
+                                   .start_ms = MAX_OF(MAX_OF(plan->start_ms, schedule->self->wall_ms),
+                                                      plan->key.due_ms), // the clock may have fallen back
+                                   .cause = (uint8_t)cause};
+    if (plan->queued_ms) {
+        pending.start_ms = plan->queued_ms;
+        pending.cause = FRAME_QUEUED;
+    }
+    known_find(&job->known, &plan->key)->queued_ms = 0;
     schedule_attempt(schedule, job, &pending);
 }
 
@@ -295,6 +301,8 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct kn
     }
     if (plan.open)
         plan.fate = judge_attempt(schedule, plan.open);
+    if (plan.open && node_id_equal(&plan.open->executor, &schedule->self->id))
+        plan.queued_ms = due->queued_ms;
     plan.may_have_run = plan.fate == FATE_LOST && plan.first_ms <= schedule->self->wall_ms;
     plan.ended = recovery_machines(schedule);
     plan.ends_machines = retry_ends_machines(due, plan.may_have_run ? plan.open : NULL, &plan.ended);

@@ -154,7 +154,7 @@ void schedule_abandon(struct schedule *schedule, struct job *job, const char *re
 static bool is_too_late(const struct schedule *schedule, const struct job *job,
                         const struct jobs_pending *pending)
 {
-    return schedule_is_too_late(schedule, job, &pending->key, admission_cause(schedule, pending),
+    return schedule_is_too_late(schedule, job, &pending->key, jobs_pending_cause(schedule->jobs, pending),
                                 pending->attempt);
 }
 
@@ -173,11 +173,15 @@ void schedule_expire(struct schedule *schedule, struct job *job)
         return;
     for (size_t i = 0; i < job->pending_count; i++) {
         struct jobs_pending pending = job->pending[i];
-        if (!is_too_late(schedule, job, &pending)) {
+        if (is_too_late(schedule, job, &pending)) {
+            close_late(schedule, job, &pending);
+        } else if (schedule->self->wall_ms > admission_limit_ms(schedule, job, &pending) &&
+                   !schedule_is_possible(schedule, job)) {
+            admission_give_up(schedule, job, &pending);
+        } else {
             job->pending[kept++] = pending;
             continue;
         }
-        close_late(schedule, job, &pending);
         jobs_leave_queue(schedule->jobs, job, &pending);
     }
     job->pending_count = kept;
@@ -271,7 +275,7 @@ static void admit_pending(struct schedule *schedule, struct job *job)
 static struct jobs_pending take_pending(struct schedule *schedule, struct job *job, size_t at)
 {
     struct jobs_pending pending = job->pending[at];
-    pending.cause = (uint8_t)admission_cause(schedule, &pending);
+    pending.cause = jobs_pending_cause(schedule->jobs, &pending);
     SORTED_REMOVE(job->pending, job->pending_count, at);
     job->queued--;
     if (!job->pending_count)
