@@ -25,8 +25,8 @@ enum {
 struct discipline_moment { // all that a discipline knows beside the entries
     uint64_t now_ms;
     uint64_t span_ms;
-    uint64_t ticket;    // rises whenever an entry gets in line
-    uint64_t share_ppm; // of the entry: the sum of its shares of the node's slots, cpu, memory and the rest
+    uint64_t ticket; // rises whenever an entry gets in line
+    double share;    // of the entry: the sum of its shares of the node's slots, cpu, memory and the rest
 };
 
 struct discipline {

@@ -33,7 +33,8 @@ static void make_moves(struct play *play)
         struct forecast_item *item = entry->owner;
         if (move == QUEUE_START)
             item->start_ms = play->now_ms;
-        if (move != QUEUE_FREEZE && !item->behind && item->entry->state != QUEUE_RUNNING)
+        bool is_next_turn = item->entry->state != QUEUE_RUNNING && entry->ran_ms == item->entry->ran_ms;
+        if (move != QUEUE_FREEZE && is_next_turn)
             item->behind = play->left;
         if (move != QUEUE_FREEZE)
             continue;

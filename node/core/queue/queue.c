@@ -6,8 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PASS_COUNT_MAX = 32 }; // lanes that are gone past in search of something that fits
-
 // --- amounts ---
 
 struct kinds { // from, and up to before
@@ -19,7 +17,7 @@ static const struct kinds HELD = {QUEUE_PROCESSES, QUEUE_KIND_COUNT};
 static bool fits(const struct queue_amounts *free, const struct queue_entry *entry, struct kinds kinds)
 {
     const struct queue_amounts *demand = &entry->lane->demand;
-    for (int i = kinds.first; i < kinds.end; i++)
+    for (int i = kinds.first, end = MIN_OF(kinds.end, entry->lane->kind_end); i < end; i++)
         if (demand->of[i] && demand->of[i] > free->of[i])
             return false;
     return true;
@@ -27,7 +25,7 @@ static bool fits(const struct queue_amounts *free, const struct queue_entry *ent
 
 static void take(struct queue_amounts *free, const struct queue_entry *entry, struct kinds kinds, int times)
 {
-    for (int i = kinds.first; i < kinds.end; i++)
+    for (int i = kinds.first, end = MIN_OF(kinds.end, entry->lane->kind_end); i < end; i++)
         free->of[i] -= times * entry->lane->demand.of[i];
 }
 
@@ -64,9 +62,13 @@ static struct queue_lane *lane_of(struct queue *queue, const struct queue_amount
     lane->demand = *demand;
     tree_init(&lane->waiting, compare_entry);
     tree_init(&lane->frozen, compare_entry);
-    for (int i = 0; i < QUEUE_KIND_COUNT; i++)
-        if (demand->of[i] && i != QUEUE_PROCESSES)
-            lane->share_ppm += (uint64_t)(1e6 * (double)demand->of[i] / (double)queue->capacity.of[i] + 0.5);
+    for (int i = 0; i < QUEUE_KIND_COUNT; i++) {
+        if (!demand->of[i])
+            continue;
+        lane->kind_end = i + 1;
+        if (i != QUEUE_PROCESSES)
+            lane->share += (double)demand->of[i] / (double)queue->capacity.of[i];
+    }
     *APPEND(queue->lanes, queue->lane_count, queue->lane_capacity) = lane;
     return lane;
 }
@@ -82,15 +84,19 @@ static void leave_lane(struct queue *queue, struct queue_lane *lane)
     free(lane);
 }
 
-// The first in line after `last`. With `of_lanes`, of those that are the first of their trees.
+enum among { ALL, HEADS, FROZEN_HEADS }; // a head is the first of its tree
+
+// The first in line after `last`.
 static struct queue_entry *find_after(const struct queue *queue, const struct queue_entry *last,
-                                      bool of_lanes)
+                                      enum among among)
 {
     struct queue_entry *first = NULL;
     for (size_t i = 0; i < 2 * queue->lane_count; i++) {
         const struct tree *tree = i % 2 ? &queue->lanes[i / 2]->frozen : &queue->lanes[i / 2]->waiting;
+        if (!tree->count || (among == FROZEN_HEADS && i % 2 == 0))
+            continue;
         struct queue_entry *entry =
-            last && !of_lanes ? tree_find_after(tree, &last->key) : tree_find_first(tree);
+            last && among == ALL ? tree_find_after(tree, &last->key) : tree_find_first(tree);
         if (entry && (!last || compare_keys(&entry->key, &last->key) > 0) &&
             (!first || compare_keys(&entry->key, &first->key) < 0))
             first = entry;
@@ -100,7 +106,7 @@ static struct queue_entry *find_after(const struct queue *queue, const struct qu
 
 const struct queue_entry *queue_find_after(const struct queue *queue, const struct queue_entry *last)
 {
-    return find_after(queue, last, false);
+    return find_after(queue, last, ALL);
 }
 
 // --- states: an entry is put where its state says and takes what that needs, or the reverse ---
@@ -145,7 +151,7 @@ static void take_out(struct queue *queue, struct queue_entry *entry)
 static struct discipline_moment moment_of(const struct queue *queue, const struct queue_entry *entry,
                                           uint64_t now_ms)
 {
-    return (struct discipline_moment){now_ms, queue->choice.span_ms, queue->ticket, entry->lane->share_ppm};
+    return (struct discipline_moment){now_ms, queue->choice.span_ms, queue->ticket, entry->lane->share};
 }
 
 static int64_t rank_of(const struct queue *queue, const struct queue_entry *entry, uint64_t now_ms)
@@ -222,12 +228,15 @@ static int compare_serials(const void *a, const void *b)
 // All get in line anew, in the order in which they came.
 void queue_set_discipline(struct queue *queue, const struct discipline_choice *choice, uint64_t now_ms)
 {
-    size_t count = queue->waiting_count + queue->frozen_count;
-    struct queue_entry **entries = base_alloc(count + 1, sizeof *entries);
+    size_t count = 0;
+    struct queue_entry *entry,
+        **entries = base_alloc(queue->waiting_count + queue->frozen_count + 1, sizeof *entries);
     queue->choice = *choice;
     queue->look_ms = 0;
-    for (size_t i = 0; i < count; i++)
-        take_out(queue, entries[i] = find_after(queue, NULL, true));
+    for (size_t i = 0; i < queue->lane_count; i++)
+        while ((entry = tree_find_first(&queue->lanes[i]->waiting)) ||
+               (entry = tree_find_first(&queue->lanes[i]->frozen)))
+            take_out(queue, entries[count++] = entry);
     qsort(entries, count, sizeof *entries, compare_serials);
     for (size_t i = 0; i < count; i++) {
         queue->ticket++;
@@ -323,14 +332,15 @@ struct victim {
 };
 
 // The first to be frozen of those that make room for `waiting` by now (NULL: of all that may be frozen).
-// What they would give back together is added to `free`.
+// What they would give back together is added to `free`. Where there are slots enough, it is cpu that lacks.
 static struct victim find_victim(struct queue *queue, const struct queue_entry *waiting, uint64_t now_ms,
                                  struct queue_amounts *free)
 {
     struct victim first = {0};
+    bool lacks_slots = free->of[QUEUE_SLOTS] < (waiting ? waiting->lane->demand.of[QUEUE_SLOTS] : 0);
     for (size_t i = 0; i < queue->running_count; i++) {
         struct victim next = {.entry = queue->running[i]};
-        if (!is_preemptible(queue, next.entry))
+        if (!is_preemptible(queue, next.entry) || !(lacks_slots || next.entry->lane->demand.of[QUEUE_CPU]))
             continue;
         const struct discipline_moment moment = moment_of(queue, next.entry, now_ms);
         next.yield_ms = waiting ? queue->choice.discipline->yield_ms(next.entry, waiting, &moment) : 0;
@@ -379,6 +389,16 @@ static enum queue_move try_entry(struct queue *queue, struct queue_entry *entry,
     return QUEUE_NONE;
 }
 
+// Whether a slot is left for anybody further back, were all frozen that may be.
+static bool has_slot_left(const struct queue *queue, const struct queue_amounts *free)
+{
+    int64_t count = free->of[QUEUE_SLOTS];
+    for (size_t i = 0; count <= 0 && i < queue->running_count; i++)
+        if (is_preemptible(queue, queue->running[i]))
+            count += queue->running[i]->lane->demand.of[QUEUE_SLOTS];
+    return count > 0;
+}
+
 enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_entry **ret_entry)
 {
     struct queue_amounts free = queue->free;
@@ -391,16 +411,15 @@ enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_en
         if (victim.entry)
             return freeze(queue, &victim, now_ms, ret_entry);
     }
-    for (int passed = 0; passed < PASS_COUNT_MAX && (entry = find_after(queue, entry, true)); passed++) {
+    if (!has_slot_left(queue, &free))
+        return QUEUE_NONE;
+    // All that were gone past may wait for what a frozen run holds: so that one is looked at in any case.
+    for (int passed = 0; passed <= QUEUE_PASS_COUNT_MAX; passed++) {
+        if (!(entry = find_after(queue, entry, passed < QUEUE_PASS_COUNT_MAX ? HEADS : FROZEN_HEADS)))
+            break;
         enum queue_move made = try_entry(queue, entry, now_ms, &free, ret_entry);
-        if (made != QUEUE_NONE)
+        if (made != QUEUE_NONE || !has_slot_left(queue, &free))
             return made;
     }
-    // So many wait for what frozen runs hold that none of those was looked at.
-    for (size_t i = 0; !queue->running_count && i < queue->lane_count; i++)
-        if ((entry = tree_find_first(&queue->lanes[i]->frozen))) {
-            free = queue->free;
-            return try_entry(queue, entry, now_ms, &free, ret_entry);
-        }
     return QUEUE_NONE;
 }

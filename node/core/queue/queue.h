@@ -3,12 +3,12 @@
 // It knows nothing of jobs or processes. It is told what comes and what ends, and answers with moves: start
 // this, freeze that. The order is the discipline's (discipline.h); what holds under all of them is here:
 //
-// - A run starts only where all of its demand is free. Frozen, it gives back slots and cpu and keeps the
-// rest.
-// - Nobody takes what one before it in line waits for, so a large demand does not starve. Whoever needs other
-//   things goes past; one that waits for memory or a named resource keeps no slot from anybody.
+// - A run starts only where all of its demand is free. Frozen, it gives back slots and cpu, not the rest.
+// - Nobody takes what one before it in line waits for, so a large demand does not starve; of equal demands
+//   only the first counts so. Whoever needs other things goes past, up to QUEUE_PASS_COUNT_MAX different
+//   demands; one that waits for memory or a named resource keeps no slot from anybody.
 // - Runs are frozen only if that makes room: first the one that has been asked to for longest, then the one
-//   that would come last in line, then the one that has been running for longest.
+//   that the discipline ranks last, of equals the one that has been running for longest without a break.
 //
 // Entries with equal demands share a lane, a tree in their order: a move costs log n, times the number of
 // lanes. Tell it all that came and ended at one instant before asking for a move.
@@ -17,6 +17,8 @@
 
 #include "node/core/queue/discipline.h"
 #include "proto/resources.h"
+
+enum { QUEUE_PASS_COUNT_MAX = 32 };
 
 enum queue_kind { // of resources
     QUEUE_SLOTS,
@@ -32,7 +34,8 @@ struct queue_amounts {
 
 struct queue_lane {
     struct queue_amounts demand;
-    uint64_t share_ppm;
+    int kind_end; // it demands nothing of this kind and those after it
+    double share;
     struct tree waiting, frozen; // owned: struct queue_entry, by key
     size_t entry_count;          // with those that run
 };

@@ -45,5 +45,7 @@ uint64_t queue_entry_spent_ms(const struct queue_entry *entry, enum queue_state 
 // How long it will run yet. One that has clearly outrun its length is thought to take twice as long, and so
 // on; until that is clear it is about to end.
 uint64_t queue_entry_left_ms(const struct queue_entry *entry, uint64_t now_ms);
+// When one that goes on running is next thought to take longer.
+uint64_t queue_entry_outrun_ms(const struct queue_entry *entry, uint64_t now_ms);
 
 #endif

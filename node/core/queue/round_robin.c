@@ -1,4 +1,6 @@
 // round_robin.c - each runs for a slice, and then goes to the end of the line if anybody waits.
+//
+// What comes at the instant when a slice ends gets in line before the run whose slice it was.
 #include "node/core/queue/discipline.h"
 
 enum { SLICE_MS = 1000 };

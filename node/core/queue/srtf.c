@@ -10,9 +10,7 @@ static int64_t rank(const struct queue_entry *entry, const struct discipline_mom
 static uint64_t yield_ms(const struct queue_entry *running, const struct queue_entry *waiting,
                          const struct discipline_moment *moment)
 {
-    enum { AGAIN_MS = 100 };
-    int64_t left_ms = rank(running, moment);
-    return waiting->key.rank < left_ms ? 0 : moment->now_ms + (uint64_t)left_ms + AGAIN_MS;
+    return waiting->key.rank < rank(running, moment) ? 0 : queue_entry_outrun_ms(running, moment->now_ms);
 }
 
 const struct discipline srtf_discipline = {
