@@ -1,6 +1,6 @@
 """What tools/bench prints: each figure of katydid beside the least that could do the same, measured in turns.
 
-    bench.py [--rounds N] [PART]...      parts: runs late next heap burst starts memory table idle successor
+    bench.py [--rounds N] [PART]...      parts: runs late next heap queue burst starts memory table idle successor
 
 A round measures ours and bare right after each other, so both meet the same neighbours; the table has the
 medians of both, and as ratio the median of the ratios of the rounds. Nothing here fails because of a figure.
@@ -119,6 +119,20 @@ def measure_heap(table, rounds):
         table.add("  pop and set anew p50", size["replace_ns"], None, "ns")
         ours, bare = program("heap", "katydid", 100000, 2), program("heap", "bare", 100000, 2)
         table.add("  CPU of a due time at 100,000/s", ours["cpu_ns"], bare["cpu_ns"], "ns", "<= 1.5")
+
+
+# ---- the run queue ----
+
+def measure_queue(table, rounds):
+    cases = [(name, 1) for name in ("fifo", "priority", "sjf", "srtf", "round-robin", "weighted")]
+    for _ in range(rounds):
+        for discipline, demands in cases + [("priority", 16), ("priority", 1000)]:
+            what = discipline if demands == 1 else f"{discipline}, {demands:,} demands"
+            figures = program("queue", discipline, 100000, demands)
+            table.add(f"100,000 waiting, {what}: a run", figures["bytes_per_entry"], None, "B", "<= 400 B")
+            for name in ("add", "next", "remove"):
+                table.add(f"  {name} p50, {what}", figures[f"{name}_ns"], None, "ns", "<= 2,000 ns")
+            table.add(f"  a forecast, {what}", figures["forecast_us"], None, "us")
 
 
 # ---- real agents ----
@@ -329,8 +343,9 @@ def measure_successor(table, rounds):
 
 
 PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
-         "heap": measure_heap, "burst": measure_burst, "starts": measure_starts, "memory": measure_memory,
-         "table": tables.measure, "idle": tables.measure_idle, "successor": measure_successor}
+         "heap": measure_heap, "queue": measure_queue, "burst": measure_burst, "starts": measure_starts,
+         "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
+         "successor": measure_successor}
 
 
 def main():
