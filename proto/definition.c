@@ -217,6 +217,7 @@ static const struct codec_field FIELDS[] = {
     CODEC_PARTS(40, struct definition, blackouts, blackout_count, LIMIT_BLACKOUT_COUNT_MAX,
                 struct definition_blackout, &BLACKOUT),
 
+    CONDITIONS_ROW(90, struct definition, when),
     CODEC_LABELS(51, struct definition, where),
     CODEC_NUMBER(55, struct definition, guarantee, 0, DEFINITION_AT_MOST_ONCE),
     CODEC_NUMBER(56, struct definition, retry_times, 0, LIMIT_RETRY_COUNT_MAX),

@@ -7,6 +7,7 @@
 #define PROTO_DEFINITION_H
 
 #include "proto/authority.h"
+#include "proto/conditions.h"
 #include "proto/definition_options.h"
 #include "proto/resources.h"
 
@@ -144,6 +145,7 @@ struct definition {
     const char *standard_input; // NULL: /dev/null
     bool event_input;           // the data of the event that it runs for; then no standard_input
 
+    struct conditions when;
     struct labels where;
     struct resources demand;
     enum definition_guarantee guarantee;

@@ -73,6 +73,9 @@ enum definition_preemptible {
            "not carried out then: 0 8 * * MON-FRI for 10h, TIME for DUR, TIME until TIME")                   \
     FIELD(42, SPAN, max_clock_error_ms, LIMIT_PERIOD_MS_MAX, "max_clock_error", WHEN, "max-clock-error",     \
           "DUR", "only where the clock is known to be that right", NO_WORDS)                                 \
+    OPTION("when", "K=V", true,                                                                              \
+           "only if: mains=yes, battery=30, load_below=2, temperature_below=70, memory_pressure_below=10, "  \
+           "io_pressure_below=10, link=eth0, unmetered=yes, command=LINE; waits up to --wait-limit")         \
     OPTION("where", "K=V", true, "only on nodes with this label")                                            \
     FIELD(52, NAME, node, 0, "node", HOW, "node", "NAME", "only on this node", NO_WORDS)                     \
     FIELD(50, WORD, spread, DEFINITION_SPREAD_ALL, "spread", HOW, "spread", "one|all",                       \

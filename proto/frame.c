@@ -5,7 +5,7 @@
 #include "proto/wire.h"
 
 enum {
-    RULE_MAX = 8,
+    RULE_MAX = FRAME_RULE_LOOKING,
     SIGNAL_MAX = 127,
 };
 

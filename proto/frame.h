@@ -78,6 +78,13 @@ enum {
     FRAME_TRIGGER_ORDER = 0xffff, // OCCURRENCE_ORDER: no trigger of the definition, an order
 };
 
+// Rules of a DENIED beyond the checks: the conditions of the job (proto/conditions.h). Nothing was started.
+enum {
+    FRAME_RULE_NOT_NOW = 9, // one does not hold; the reason has the reading
+    FRAME_RULE_NO_SENSOR,   // this machine cannot tell
+    FRAME_RULE_LOOKING,     // it is being found out: START again soon
+};
+
 // The name under which ZONE_WANT asks for the beginning of tzdata.zi, which tells the version.
 #define FRAME_ZONE_VERSION "+VERSION"
 

@@ -39,6 +39,7 @@ static const struct command_option AGENT[] = {
     {"advertise", "HOST:PORT", true, "where others reach this node (default: the addresses it listens on)"},
     {"seed", "HOST:PORT", true, "where another node is, for when the others have moved; a name is best"},
     {"no-beacon", NULL, false, "never call out to the local network when the others are lost"},
+    {"metered", "IFACE", true, "traffic over this interface costs: jobs with --when unmetered=yes wait"},
     {"policy", "FILE", false, "what jobs may do here, beside /etc/katydid/policy"},
     {"slots", "N", false, "how many runs may go on here at once (default 4 for each core)"},
     {"resource", "K=V", true,

@@ -173,6 +173,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .max_clock_error_ms = job->max_clock_error_ms,
                                     .busy = job->busy,
                                     .on_lost = job->on_lost,
+                                    .when = job->when,
                                     .spread = job->spread,
                                     .retry_times = job->retry_times,
                                     .retry_delay_ms = job->retry_delay_ms,

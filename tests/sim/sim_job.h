@@ -38,6 +38,7 @@ struct sim_job {
     uint64_t max_clock_error_ms;
     enum definition_busy busy;
     enum definition_on_lost on_lost;
+    struct conditions when;
     enum definition_spread spread;
     const char *node;  // NULL: any
     const char *needs; // a feature; NULL: none

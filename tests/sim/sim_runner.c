@@ -328,7 +328,8 @@ static void deny(struct sim_runner *runner, const struct frame *frame, const str
     struct frame denied = {.kind = FRAME_DENIED, .run = *run, .start = frame->start, .rule = verdict->rule};
     snprintf(denied.reason, sizeof denied.reason, "%s", verdict->reason);
     runner->denied[verdict->rule]++;
-    sim_check_denied(runner->node->sim, runner->node, &denied);
+    if (verdict->rule < FRAME_RULE_NOT_NOW) // of conditions the core can know nothing
+        sim_check_denied(runner->node->sim, runner->node, &denied);
     sim_runner_say(runner, &denied);
 }
 
@@ -353,6 +354,8 @@ static void judge(struct sim_runner *runner, const struct frame *frame, const st
         verdict = check_due(runner, start, definition);
     if (!verdict.reason)
         verdict = check_attempt(runner, start, definition, &id.hash);
+    if (!verdict.reason && definition->when.count && runner->when_rule)
+        verdict = (struct verdict){runner->when_rule, runner->when_reading};
     if (verdict.reason)
         deny(runner, frame, &known.run, &verdict);
     else

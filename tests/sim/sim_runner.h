@@ -82,10 +82,12 @@ struct sim_runner {
     struct table floors;
     struct sim_run **runs; // owned; every one since the world began
     size_t run_count, run_capacity;
-    size_t open;              // runs before this index are acknowledged
-    unsigned denied[9];       // by rule
-    const char *zone_version; // of its zone data; NULL: what the others have
-    const char *zone_file;    // what it has for every time zone; NULL: the zone's own file, "": none
+    size_t open;                             // runs before this index are acknowledged
+    unsigned denied[FRAME_RULE_LOOKING + 1]; // by rule
+    uint8_t when_rule;                       // by which it denies jobs that have conditions; 0: they hold
+    const char *when_reading;                // and what it says then
+    const char *zone_version;                // of its zone data; NULL: what the others have
+    const char *zone_file; // what it has for every time zone; NULL: the zone's own file, "": none
     char zones_wanted[SIM_RUNNER_ZONES_MAX][FRAME_NAME_ROOM];
     size_t zones_wanted_count;
 };

@@ -141,10 +141,25 @@ static void a_file_that_was_named_must_be_there(void **state)
     assert_false(allows(world, &definition));
 }
 
+static void the_command_of_a_condition_is_judged_too(void **state)
+{
+    struct world *world = *state;
+    struct conditions_item item = {.kind = CONDITIONS_COMMAND, .text = "test -e /mnt/disk"};
+    struct definition job = {.user = "ada", .namespace_name = "main", .shell = "backup", .when = {&item, 1}};
+    write_policy(world, "allow command /bin/sh -c backup\nallow command /bin/sh -c test *\ndeny command *\n");
+    assert_true(policy_allows(&world->policy, &job, &world->reason));
+    job.shell = "reboot";
+    assert_false(policy_allows(&world->policy, &job, &world->reason));
+    job.shell = "backup";
+    item.text = "reboot";
+    assert_false(policy_allows(&world->policy, &job, &world->reason));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_command_of_a_condition_is_judged_too, set_up, tear_down),
         TEST(no_file_and_no_matching_line_allow),
         TEST(the_first_matching_line_decides),
         TEST(a_command_is_matched_whole_with_its_arguments),

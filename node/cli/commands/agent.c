@@ -99,6 +99,18 @@ static int read_places(const struct command_line *line, const char *option,
     return status;
 }
 
+static int read_metered(const struct command_line *line, struct sensors_machine *machine)
+{
+    for (const char *name; (name = command_line_find_nth(line, "metered", machine->metered_count));) {
+        if (machine->metered_count == SENSORS_METERED_COUNT_MAX)
+            return print_usage("--metered: at most %d interfaces", SENSORS_METERED_COUNT_MAX);
+        if (!conditions_is_link(name))
+            return print_usage("--metered %s: write the name of one interface, like wlan0", name);
+        machine->metered[machine->metered_count++] = name;
+    }
+    return COMMAND_DONE;
+}
+
 int commands_agent(const struct command_line *line)
 {
     struct words words = {0};
@@ -115,6 +127,8 @@ int commands_agent(const struct command_line *line)
         status = read_places(line, "advertise", places->advertise, &places->advertise_count);
     if (status == COMMAND_DONE)
         status = read_places(line, "seed", places->seeds, &places->seed_count);
+    if (status == COMMAND_DONE)
+        status = read_metered(line, &options.machine);
     if (command_line_has(line, "no-beacon")) {
         words.items[words.count++] = "--beacon";
         words.items[words.count++] = "no";

@@ -27,8 +27,9 @@ static const struct named PLAIN[] = {
 
 // Lists and maps: repeated options, or several under one key.
 static const struct named JOINED[] = {
-    {"cron", "cron"},         {"at", "at"},         {"where", "where"},       {"env", "env"},
-    {"blackout", "blackout"}, {"member", "member"}, {"catch-up", "catch_up"}, {"demand", "demand"}};
+    {"cron", "cron"},     {"when", "when"},         {"at", "at"},
+    {"where", "where"},   {"env", "env"},           {"blackout", "blackout"},
+    {"member", "member"}, {"catch-up", "catch_up"}, {"demand", "demand"}};
 
 // Options that are keys of one map, under the key of the first.
 struct group {
@@ -236,6 +237,8 @@ int add_options_read(const struct command_line *line, struct arena *arena, struc
     int status = check_groups(line);
     if (status == COMMAND_DONE)
         status = add_options_pairs(line, "where", arena, map);
+    if (status == COMMAND_DONE)
+        status = add_options_pairs(line, "when", arena, map);
     if (status == COMMAND_DONE)
         status = add_options_pairs(line, "env", arena, map);
     if (status == COMMAND_DONE)

@@ -204,6 +204,28 @@ static bool read_stdin(struct job_reading *reading, const struct job_file_node *
 
 // ---- where, how often, what then ----
 
+// {battery: 30, link: eth0}. In the order of their kinds, so that the same job is the same record.
+static bool read_when(struct job_reading *reading, const struct job_file_node *node)
+{
+    if (!job_value_is(&reading->value, node, JOB_FILE_MAP, "a map like {battery: 30, load_below: 2}") ||
+        !job_value_check_keys(&reading->value, node, conditions_keys, CONDITIONS_COUNT_MAX))
+        return false;
+    struct conditions_item *items = arena_take(reading->value.arena, CONDITIONS_COUNT_MAX, sizeof *items);
+    size_t count = 0;
+    for (unsigned i = 0; i < CONDITIONS_COUNT_MAX; i++) {
+        const struct job_file_node *value = job_file_find(node, conditions_keys[i]);
+        if (!value)
+            continue;
+        if (!job_value_is(&reading->value, value, JOB_FILE_SCALAR, "one value"))
+            return false;
+        const char *why = conditions_parse((enum conditions_kind)(i + 1), value->text, &items[count++]);
+        if (why)
+            return job_reading_refuse(reading, value, "`%s=%.40s`: %s", conditions_keys[i], value->text, why);
+    }
+    reading->definition->when = (struct conditions){items, count};
+    return true;
+}
+
 static bool read_where(struct job_reading *reading, const struct job_file_node *node)
 {
     return job_value_labels(&reading->value, node, &reading->definition->where);
@@ -287,6 +309,7 @@ static const struct {
     {"shell", .read = read_shell, .is_own = true},
     {"env", .read = read_env},
     {"stdin", .read = read_stdin, .is_own = true},
+    {"when", .read = read_when},
     {"where", .read = read_where},
     {"demand", .read = read_demand},
     {"retry", .read = read_retry},

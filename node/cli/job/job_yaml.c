@@ -225,6 +225,24 @@ static void add_demand(struct buffer *out, const struct resources *demand)
     buffer_add_text(out, "}\n");
 }
 
+static void add_when(struct buffer *out, const struct conditions *when)
+{
+    size_t shown = 0;
+    if (!when->count)
+        return;
+    yaml_writer_key(out, "when");
+    for (size_t i = 0; i < when->count; i++) {
+        const struct conditions_item *item = &when->items[i];
+        char room[CONDITIONS_NUMBER_ROOM];
+        yaml_writer_entry(out, &shown, conditions_keys[item->kind - 1]);
+        if (item->text)
+            yaml_writer_value(out, item->text);
+        else
+            buffer_add_text(out, conditions_print(item, room));
+    }
+    buffer_add_text(out, "}\n");
+}
+
 static void add_arguments(struct buffer *out, const struct definition *definition)
 {
     if (!definition->argument_count)
@@ -284,6 +302,7 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
     add_pairs(out, definition);
     add_input(out, definition);
     add_labels(out, &definition->where);
+    add_when(out, &definition->when);
     job_plain_print(out, definition, JOB_PLAIN_HOW);
     add_demand(out, &definition->demand);
     add_retry(out, definition);

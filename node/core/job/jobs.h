@@ -51,6 +51,8 @@ struct jobs_pending {
     struct known_key key;
     uint32_t attempt;
     uint8_t cause;             // enum frame_cause
+    bool is_held;              // by a condition of its job (schedule/condition.h)
+    int64_t ready_ms;          // wall, if it is: when it could first have started
     int64_t start_ms;          // wall: due time, or later for a retry
     uint64_t step_ms;          // to the next due time where these come every few seconds; 0: they do not
     struct queue_entry *entry; // it waits for nothing but its turn in jobs.queue; NULL: it is not so far

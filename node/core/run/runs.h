@@ -50,6 +50,8 @@ struct run {
     uint64_t sent_ms; // monotonic: when START went out
     bool output_ended;
     bool is_cancelled;
+    bool was_held;         // by a condition of its job, at an earlier START (schedule/condition.h)
+    int64_t ready_ms;      // wall: when it could first have started
     struct frame ended;    // of ENDED or DENIED
     uint64_t ended_now_ms; // monotonic
     struct log log;

@@ -4,6 +4,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/run/coalesce.h"
 #include "node/core/run/runs.h"
+#include "node/core/schedule/condition.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/self.h"
 #include "proto/definition.h"
@@ -54,6 +55,8 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
     int64_t limit_ms = (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
     if (!limit_ms)
         limit_ms = DEFINITION_WAIT_LIMIT_MS_MAX;
+    if (pending->is_held)
+        return MAX_OF(pending->ready_ms + limit_ms, pending->start_ms + CONDITION_LATE_MS);
     if (!known_is_backfill(&pending->key))
         return pending->start_ms + limit_ms;
     if (!pending->entry)
@@ -68,7 +71,9 @@ void admission_give_up(struct schedule *schedule, struct job *job, const struct 
     char limit[DURATION_TEXT_SIZE], reason[DURATION_TEXT_SIZE + 64];
     duration_print(limit_ms ? limit_ms : (uint64_t)DEFINITION_WAIT_LIMIT_MS_MAX, limit);
     snprintf(reason, sizeof reason, "wait limit: waited %s for %s", limit,
-             pending->entry ? "its turn" : "the run before it");
+             pending->entry     ? "its turn"
+             : pending->is_held ? "its conditions"
+                                : "the run before it");
     schedule_close(schedule, job, &pending->key, LEDGER_MISSED, reason);
 }
 

@@ -6,6 +6,7 @@
 #include "node/core/ledger/known.h"
 #include "node/core/ledger/occurrence.h"
 #include "node/core/run/runs.h"
+#include "node/core/schedule/condition.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
@@ -37,6 +38,8 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
     struct run *run = runs_add(schedule->runs, &id, job);
     run->key = pending->key;
     run->attempt = pending->attempt;
+    run->was_held = pending->is_held;
+    run->ready_ms = condition_ready_ms(schedule, pending);
     run->state = RUN_STARTING;
     run->start = (struct frame_start){.definition = job->definition_id,
                                       .trigger = pending->key.trigger,

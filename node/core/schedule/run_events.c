@@ -15,6 +15,7 @@
 #include "node/core/run/log.h"
 #include "node/core/run/runs.h"
 #include "node/core/schedule/admission.h"
+#include "node/core/schedule/condition.h"
 #include "node/core/schedule/launch.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/schedule/strays.h"
@@ -194,6 +195,19 @@ static void note_end(const struct schedule *schedule, struct run *run, const str
     run->state = RUN_ENDED;
 }
 
+// A condition does not hold, or that is not known yet. What became of the job meanwhile, the next tick sees
+// to.
+static void held(struct schedule *schedule, struct run *run, const struct frame *frame)
+{
+    struct job *job = job_of(schedule, run);
+    run->sent_ms = 0;
+    if (frame->rule == FRAME_RULE_LOOKING || run->is_cancelled || !job || !job->row ||
+        job->tenure.role != TENURE_OWNER)
+        return;
+    condition_hold(schedule, job, run, frame->reason);
+    let_go(schedule, run, job);
+}
+
 static void denied(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
     if (run->state != RUN_STARTING)
@@ -206,6 +220,10 @@ static void denied(struct schedule *schedule, struct run *run, const struct fram
         schedule->runs->needs_resume |= frame->rule == 0;
         if (!renew_start(schedule, run))
             withdraw(schedule, run);
+        return;
+    }
+    if (frame->rule == FRAME_RULE_NOT_NOW || frame->rule == FRAME_RULE_LOOKING) {
+        held(schedule, run, frame);
         return;
     }
     if (job)
@@ -315,6 +333,8 @@ static void start_again(struct schedule *schedule, struct run *run, const struct
         reason = "the job was deleted before the runner knew of it";
     else if (!is_order && job->schedule_version != run->key.schedule_version)
         reason = "the schedule was changed before the runner knew of it";
+    else if (run->is_cancelled)
+        reason = "cancelled before it started";
     else if (job->stall)
         reason = job->stall->reason;
     else if (is_too_late(schedule, job, run)) {
@@ -323,7 +343,8 @@ static void start_again(struct schedule *schedule, struct run *run, const struct
     }
     if (!reason) {
         run->start.definition = job->definition_id;
-        launch_again(schedule, run);
+        if (run->entry->state != QUEUE_FROZEN) // a runner cannot freeze what it has not started
+            launch_again(schedule, run);
         return;
     }
     struct frame end = {.kind = FRAME_ENDED, .status = LEDGER_SKIPPED, .exit_code = -1};

@@ -143,6 +143,8 @@ static void close_all(struct runner *runner)
     }
     if (runner->signals >= 0)
         close(runner->signals);
+    trials_deinit(&runner->trials);
+    readings_free(runner->readings);
     starters_close(runner->starters);
     places_close(runner->places);
     free(runner->words);
@@ -307,6 +309,7 @@ static void tick(struct runner *runner)
         resend_zones(runner, now_ms);
         look_after_ballast(runner, now_ms);
         watches_tick(runner, now_ms);
+        trials_tick(&runner->trials, now_ms);
         if (places_have_moved(runner->places))
             follow_places(runner);
     }

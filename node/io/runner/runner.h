@@ -12,6 +12,7 @@
 #define NODE_IO_RUNNER_RUNNER_H
 
 #include "node/io/runner/disk/places.h"
+#include "node/io/runner/when/sensors.h"
 
 enum {
     RUNNER_STOP_GRACE_MS = 8000,
@@ -21,7 +22,8 @@ enum {
 
 struct runner_options {
     const char *directory;
-    const char *policy_file;      // of --policy; NULL: none
+    const char *policy_file; // of --policy; NULL: none
+    struct sensors_machine machine;
     const char *build;            // version, for HELLO
     const char *const *arguments; // passed on to the network process, unread
     size_t argument_count;

@@ -58,6 +58,8 @@ static void try_start(struct runner *runner, const struct frame_start *start)
     const struct check_world world = runner_world(runner);
     int outcome = check_start(&check, &world, start);
     if (outcome == 0)
+        outcome = start_when_judge(runner, &check);
+    if (outcome == 0)
         start_run(runner, &check);
     else if (outcome == CHECK_NEED)
         park(runner, start, &check.needed);

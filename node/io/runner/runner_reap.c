@@ -19,7 +19,8 @@ static bool is_known(const void *context, pid_t pid)
 {
     const struct runner *runner = context;
     return pid == runner->child.pid || watches_has(&runner->watches, pid) ||
-           processes_find_pid(&runner->processes, pid) || starters_has(runner->starters, pid);
+           trials_has(&runner->trials, pid) || processes_find_pid(&runner->processes, pid) ||
+           starters_has(runner->starters, pid);
 }
 
 static bool is_live(const void *context, const struct run_id *id)
@@ -50,6 +51,8 @@ static void reap_one(struct runner *runner, pid_t pid)
         reap_run(runner, run);
         return;
     }
+    if (trials_reap(&runner->trials, pid))
+        return;
     if (pid == runner->child.pid)
         runner_listen(runner); // its last words: what it stored need not be told again
     if (waitpid(pid, &status, 0) != pid)

@@ -9,6 +9,8 @@
 #include "node/io/runner/runner.h"
 #include "node/io/runner/sandbox/child.h"
 #include "node/io/runner/watches.h"
+#include "node/io/runner/when/readings.h"
+#include "node/io/runner/when/trials.h"
 
 enum {
     RUNNER_BEAT_MS = 1000,
@@ -43,6 +45,8 @@ struct runner {
     struct processes processes;
     struct starters *starters; // owned
     struct watches watches;
+    struct readings *readings; // owned; NULL: no job had a condition yet
+    struct trials trials;
     struct account_cache accounts;
     struct policy policies[2];
     struct child child;
@@ -109,6 +113,9 @@ void start_settle(struct runner *runner); // commands run, or do not: starters.h
 // one that said something.
 void start_tell(struct runner *runner, struct processes_run *run);
 void start_ended(struct runner *runner, struct processes_run *run); // journal and network process
+
+// start_when.c - do the conditions of the job hold? 0, or CHECK_DENIED with rule and reason in `check`
+int start_when_judge(struct runner *runner, struct check *check) WARN_UNUSED;
 
 // start_cause.c - the whole environment of a start that passed the checks; the caller's to deinit
 void start_cause_describe(const struct check *check, struct environment *environment);

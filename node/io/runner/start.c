@@ -111,6 +111,8 @@ void start_settle(struct runner *runner)
 {
     struct starters_done done;
     while (starters_take(runner->starters, &done)) {
+        if (trials_settle(&runner->trials, &done))
+            continue;
         struct processes_run *run = processes_find(&runner->processes, &done.run);
         assert(run && run->starting);
         if (done.is_started) {

@@ -9,7 +9,7 @@
 //  5 this attempt has not been made, the job is not busy here, and there is room
 //  6 at most once: not in this build
 //  7 nothing of it pretends to be ours
-// (8, the start itself, is start.h's.)
+// (8, the start itself, is start.h's; 9 to 11, the conditions of the job, come before it: start_when.c.)
 // The first rule that fails is the answer: DENIED {rule, reason}. Nothing here changes anything but the
 // count of starts per second.
 #ifndef NODE_IO_RUNNER_AUTHORIZE_CHECK_H

@@ -169,15 +169,9 @@ static char *join_command(const struct definition *definition)
     return (char *)text.data;
 }
 
-bool policy_allows(struct policy *policy, const struct definition *definition, struct reason *ret_reason)
+static bool allows(const struct policy *policy, const struct definition *definition,
+                   struct reason *ret_reason)
 {
-    if (!policy->path)
-        return true;
-    refresh(policy);
-    if (policy->problem.text[0]) {
-        *ret_reason = policy->problem;
-        return false;
-    }
     char *command = join_command(definition);
     const char *const values[] = {definition->user, definition->namespace_name, command}; // by enum subject
     const struct policy_line *line = NULL;
@@ -188,4 +182,19 @@ bool policy_allows(struct policy *policy, const struct definition *definition, s
     if (line && !line->allows)
         reason_set(ret_reason, "policy: denied by line %u of %s", line->number, policy->path);
     return !line || line->allows;
+}
+
+bool policy_allows(struct policy *policy, const struct definition *definition, struct reason *ret_reason)
+{
+    if (!policy->path)
+        return true;
+    refresh(policy);
+    if (policy->problem.text[0]) {
+        *ret_reason = policy->problem;
+        return false;
+    }
+    struct definition condition = *definition;
+    condition.shell = conditions_command(&definition->when);
+    return allows(policy, definition, ret_reason) &&
+           (!condition.shell || allows(policy, &condition, ret_reason));
 }

@@ -5,6 +5,7 @@
 // whole; a command is its arguments joined by single spaces, a shell job's "/bin/sh -c TEXT". A policy
 // only narrows: `agent --policy FILE` adds a second one and both must allow. A line that cannot be read,
 // a file that others may write, or a --policy FILE that is not there: nothing starts.
+// The command of a condition is judged as a shell job of its own: both must be allowed.
 #ifndef NODE_IO_RUNNER_AUTHORIZE_POLICY_H
 #define NODE_IO_RUNNER_AUTHORIZE_POLICY_H
 

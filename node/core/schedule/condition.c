@@ -1,0 +1,94 @@
+#include "node/core/schedule/condition.h"
+
+#include "node/core/calendar/due.h"
+#include "node/core/calendar/duration.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/start_time.h"
+#include "node/core/job/story.h"
+#include "node/core/run/coalesce.h"
+#include "node/core/run/runs.h"
+#include "node/core/schedule/schedule.h"
+#include "node/core/self/self.h"
+#include "proto/definition.h"
+
+#include <stdio.h>
+
+// Past due times that an order made anew have waited for each other, which no limit counts.
+int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending)
+{
+    if (pending->is_held)
+        return pending->ready_ms;
+    return known_is_backfill(&pending->key) ? schedule->self->wall_ms : pending->start_ms;
+}
+
+// When the next due time of its trigger takes its place; INT64_MAX: none does.
+static int64_t replaced_ms(const struct schedule *schedule, const struct job *job, const struct run *run)
+{
+    enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
+    struct known_key next = run->key;
+    bool is_of_calendar = hash_is_zero(&next.cause) && next.schedule_version == job->schedule_version &&
+                          next.trigger < job->slot_count && job->slots[next.trigger].compiled;
+    if (!is_of_calendar || busy == DEFINITION_BUSY_QUEUE || busy == DEFINITION_BUSY_ALLOW ||
+        !due_next(job->slots[next.trigger].compiled, run->key.due_ms, &next.due_ms))
+        return INT64_MAX;
+    int64_t next_ms = start_time_first_ms(schedule->jobs, job, &next, next.due_ms);
+    return next_ms > run->ready_ms ? next_ms : INT64_MAX; // else it is caught up, and so is the next
+}
+
+static size_t count_held(const struct job *job)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < job->pending_count; i++)
+        count += job->pending[i].is_held;
+    return count;
+}
+
+static void print_seconds(int64_t span_ms, char out[DURATION_TEXT_SIZE])
+{
+    duration_print((uint64_t)MAX_OF(span_ms + 500, 0) / 1000 * 1000, out);
+}
+
+static void skip(struct schedule *schedule, struct job *job, const struct run *run, const char *reading,
+                 const char *note)
+{
+    char reason[FRAME_REASON_ROOM + 128], waited[DURATION_TEXT_SIZE] = "";
+    if (run->was_held)
+        print_seconds(schedule->self->wall_ms - run->ready_ms, waited);
+    snprintf(reason, sizeof reason, "%s%s%s%s", reading, waited[0] ? "; waited " : "", waited, note);
+    schedule_close(schedule, job, &run->key, LEDGER_SKIPPED, reason);
+}
+
+static void look_again(const struct schedule *schedule, struct job *job, const struct run *run,
+                       int64_t until_ms)
+{
+    int64_t wall_ms = schedule->self->wall_ms;
+    int64_t pause_ms =
+        MIN_OF(MAX_OF((wall_ms - run->ready_ms) / 10, CONDITION_LOOK_MS_MIN), CONDITION_LOOK_MS_MAX);
+    const struct jobs_pending pending = {.key = run->key,
+                                         .attempt = run->attempt,
+                                         .cause = FRAME_QUEUED, // or the runner finds it late
+                                         .is_held = true,
+                                         .ready_ms = run->ready_ms,
+                                         .start_ms = MIN_OF(wall_ms + pause_ms, until_ms),
+                                         .step_ms = coalesce_step_ms(job, &run->key)};
+    jobs_add_pending(job, &pending);
+}
+
+void condition_hold(struct schedule *schedule, struct job *job, const struct run *run, const char *reading)
+{
+    assert(job->row && job->tenure.role == TENURE_OWNER);
+    int64_t wall_ms = schedule->self->wall_ms;
+    int64_t limit_ms = run->ready_ms + (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
+    int64_t until_ms = MIN_OF(limit_ms, replaced_ms(schedule, job, run) - CONDITION_LOOK_MS_MIN);
+    char left[DURATION_TEXT_SIZE];
+    if (wall_ms >= until_ms) {
+        skip(schedule, job, run, reading, wall_ms < limit_ms ? "; the next due time takes its place" : "");
+    } else if (count_held(job) >= SCHEDULE_QUEUE_MAX) {
+        skip(schedule, job, run, reading, "; too many of its runs wait already");
+    } else {
+        print_seconds(until_ms - wall_ms, left);
+        if (!run->was_held)
+            story_add(schedule->self, job, &run->key, "waits for up to %s: %s", left, reading);
+        look_again(schedule, job, run, until_ms);
+    }
+}
