@@ -150,6 +150,24 @@ static void it_outlives_the_network_process(void **state)
     }
 }
 
+// Its node stands still for a moment and takes the job anew. What has waited is not caught up.
+static void a_short_sleep_neither_ends_the_wait_nor_begins_it_anew(void **state)
+{
+    (void)state;
+    struct sim_job punctual = backup;
+    punctual.catch_up = DEFINITION_CATCH_UP_NONE;
+    for (int is_in_time = 0; is_in_time < 2; is_in_time++) {
+        struct sim *sim = begin(1, &punctual, FRAME_RULE_NOT_NOW);
+        story_until(sim, "2026-09-22 10:05:00");
+        sim_node_stop(sim->nodes[0]);
+        sim_run(sim, SECONDS(3));
+        sim_node_continue(sim->nodes[0]);
+        story_until(sim, is_in_time ? "2026-09-22 10:10:50" : "2026-09-22 10:11:01");
+        answer(sim, 0);
+        end_with(sim, is_in_time ? LEDGER_OK : LEDGER_SKIPPED);
+    }
+}
+
 static void who_takes_the_job_starts_it_once(void **state)
 {
     (void)state;
@@ -206,6 +224,7 @@ int main(void)
         cmocka_unit_test(what_is_paused_cancelled_or_deleted_meanwhile_never_starts),
         cmocka_unit_test(an_edit_that_drops_the_condition_lets_it_start),
         cmocka_unit_test(it_outlives_the_network_process),
+        cmocka_unit_test(a_short_sleep_neither_ends_the_wait_nor_begins_it_anew),
         cmocka_unit_test(who_takes_the_job_starts_it_once),
         cmocka_unit_test(the_next_due_time_takes_the_place_of_one_that_waits),
         cmocka_unit_test(of_a_job_that_wants_every_due_time_so_many_wait_as_may_queue),

@@ -249,10 +249,12 @@ void jobs_leave_queue_all(struct jobs *jobs, struct job *job)
 
 void jobs_clear_pending(struct jobs *jobs, struct job *job)
 {
-    for (size_t i = 0; job->queued && i < job->pending_count; i++) {
+    for (size_t i = 0; i < job->pending_count; i++) {
         const struct jobs_pending *pending = &job->pending[i];
         struct known_due *due = known_find(&job->known, &pending->key);
-        if (due && pending->entry && jobs_pending_cause(jobs, pending) == FRAME_QUEUED)
+        if (due && pending->is_held)
+            due->queued_ms = pending->ready_ms;
+        else if (due && pending->entry && jobs_pending_cause(jobs, pending) == FRAME_QUEUED)
             due->queued_ms = pending->start_ms;
     }
     jobs_leave_queue_all(jobs, job);

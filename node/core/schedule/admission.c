@@ -69,11 +69,11 @@ void admission_give_up(struct schedule *schedule, struct job *job, const struct 
 {
     uint64_t limit_ms = jobs_definition(schedule->jobs, job)->wait_limit_ms;
     char limit[DURATION_TEXT_SIZE], reason[DURATION_TEXT_SIZE + 64];
+    bool is_held = jobs_definition(schedule->jobs, job)->when.count && !job->live;
+    const char *before = is_held ? "its conditions" : "the run before it";
     duration_print(limit_ms ? limit_ms : (uint64_t)DEFINITION_WAIT_LIMIT_MS_MAX, limit);
     snprintf(reason, sizeof reason, "wait limit: waited %s for %s", limit,
-             pending->entry     ? "its turn"
-             : pending->is_held ? "its conditions"
-                                : "the run before it");
+             pending->entry ? "its turn" : before);
     schedule_close(schedule, job, &pending->key, LEDGER_MISSED, reason);
 }
 
