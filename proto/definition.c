@@ -169,6 +169,7 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, (definition->argument_count > 0) != (definition->shell != NULL));
     codec_check(codec, definition->argument_count == 0 || *definition->argv[0]);
     codec_check(codec, !definition->event_input || !definition->standard_input);
+    codec_check(codec, !definition->retry_is_linear || !definition->retry_growth_milli);
     definition_check_environment(codec, definition);
 }
 
@@ -226,6 +227,8 @@ static const struct codec_field FIELDS[] = {
     CODEC_SPAN(59, struct definition, keep_ms),
     CODEC_ANY(60, struct definition, keep_runs),
     RESOURCES_ROW(65, struct definition, demand),
+    CODEC_ANY(80, struct definition, retry_is_linear),
+    CODEC_SPAN(81, struct definition, retry_jitter_ms),
 };
 static const struct codec_record DEFINITION = {
     CODEC_ROWS(FIELDS, struct definition), .descriptor = &katydid__definition__definition__descriptor,

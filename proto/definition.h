@@ -152,6 +152,8 @@ struct definition {
     uint32_t retry_times; // <= LIMIT_RETRY_COUNT_MAX
     uint64_t retry_delay_ms;
     uint32_t retry_growth_milli;
+    bool retry_is_linear;     // the wait after attempt k is k delays; then no retry_growth_milli
+    uint64_t retry_jitter_ms; // each wait is up to so much longer
     uint64_t keep_ms;
     uint32_t keep_runs;
 

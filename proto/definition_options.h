@@ -112,6 +112,9 @@ enum definition_preemptible {
           {"report", DEFINITION_ON_LOST_REPORT})                                                             \
     OPTION("retry", "N", false, "try again so often when it fails")                                          \
     OPTION("retry-delay", "DUR", false, "wait so long before trying again")                                  \
+    OPTION("retry-growth", "linear|FACTOR", false,                                                           \
+           "each wait is one delay longer, or so many times as long")                                        \
+    OPTION("retry-jitter", "DUR", false, "each wait is up to so much longer, alike on every node")           \
     OPTION("env", "K=V", true, "a variable of its environment")                                              \
     FIELD(33, PATH, directory, 0, "directory", WHO, "directory", "PATH",                                     \
           "where it starts (default: the home of the user)", NO_WORDS)                                       \

@@ -8,7 +8,7 @@
 #include "proto/base.h"
 
 enum {
-    OPTION_COUNT_MAX = 64,
+    OPTION_COUNT_MAX = 96,
 };
 
 struct options {

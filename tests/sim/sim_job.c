@@ -178,6 +178,8 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .retry_times = job->retry_times,
                                     .retry_delay_ms = job->retry_delay_ms,
                                     .retry_growth_milli = job->retry_growth_milli,
+                                    .retry_is_linear = job->retry_is_linear,
+                                    .retry_jitter_ms = job->retry_jitter_ms,
                                     .time_limit_ms = job->time_limit_ms,
                                     .grace_ms = job->grace_ms,
                                     .priority = job->priority ? job->priority + 1 : 0,

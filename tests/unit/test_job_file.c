@@ -504,6 +504,14 @@ static void the_order_of_labels_and_variables_means_nothing(void **state)
     job_set_deinit(&second);
 }
 
+static void what_is_said_of_failures_is_checked_and_exported(void **state)
+{
+    (void)state;
+    survives_the_round(LINE_3("{every: 5m, run: [x], retry: {times: 3, delay: 1s, growth: linear}}"));
+    survives_the_round(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: 2, jitter: 5s}}"));
+    refused(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: ^fast}}"), "write linear, or a factor");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -531,6 +539,7 @@ int main(void)
         cmocka_unit_test(jobs_without_an_anchor_do_not_start_at_once),
         cmocka_unit_test(only_a_changed_schedule_begins_anew),
         cmocka_unit_test(the_order_of_labels_and_variables_means_nothing),
+        cmocka_unit_test(what_is_said_of_failures_is_checked_and_exported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

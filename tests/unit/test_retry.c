@@ -157,6 +157,39 @@ static void two_machines_that_went_down_are_enough(void **state)
     known_deinit(&known);
 }
 
+static void linear_delays_grow_by_one_delay(void **state)
+{
+    (void)state;
+    struct definition definition = definition_with(100, 1000);
+    definition.retry_is_linear = true;
+    assert_int_equal(retry_delay_ms(&definition, 1, LEDGER_FAILED), 1000);
+    assert_int_equal(retry_delay_ms(&definition, 4, LEDGER_TIMEOUT), 4000);
+    definition.retry_delay_ms = 3600 * 1000;
+    assert_int_equal(retry_delay_ms(&definition, 25, LEDGER_FAILED), 24 * 3600 * 1000);
+}
+
+static void jitter_spreads_due_times_and_attempts_over_its_span(void **state)
+{
+    (void)state;
+    struct definition definition = definition_with(100, 1000);
+    size_t by_due[10] = {0}, by_attempt[10] = {0};
+    const struct known_key one = {.due_ms = DUE_MS};
+    definition.retry_jitter_ms = 9;
+    for (uint32_t i = 1; i <= 1000; i++) {
+        int64_t of_due = retry_wait_ms(&definition, &(struct known_key){.due_ms = i}, 1, LEDGER_FAILED);
+        int64_t of_attempt = retry_wait_ms(&definition, &one, i, LEDGER_FAILED);
+        assert_in_range(of_due, 1000, 1009);
+        assert_in_range(of_attempt, 1000, 1009);
+        by_due[of_due - 1000]++;
+        by_attempt[of_attempt - 1000]++;
+    }
+    for (size_t i = 0; i < COUNT_OF(by_due); i++) {
+        assert_in_range(by_due[i], 60, 140);
+        assert_in_range(by_attempt[i], 60, 140);
+    }
+    assert_int_equal(retry_wait_ms(&definition, &one, 1, LEDGER_LOST), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -166,6 +199,8 @@ int main(void)
         cmocka_unit_test(delays_grow_up_to_a_day),
         cmocka_unit_test(a_second_attempt_whose_first_is_forgotten_still_waits),
         cmocka_unit_test(two_machines_that_went_down_are_enough),
+        cmocka_unit_test(linear_delays_grow_by_one_delay),
+        cmocka_unit_test(jitter_spreads_due_times_and_attempts_over_its_span),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -43,7 +43,8 @@ static const struct group GROUPS[] = {
      {{"file", "path"}, {"file-match", "match"}, {"quiet-for", "quiet_for"}, {"throttle", "throttle"}}},
     {"after", {{"after", "jobs"}, {"outcome", "outcome"}, {"wait", "wait"}, {"match", "match"}}},
     {"every", {{"every", "period"}, {"every-from", "from"}}},
-    {"retry", {{"retry", "times"}, {"retry-delay", "delay"}}},
+    {"retry",
+     {{"retry", "times"}, {"retry-delay", "delay"}, {"retry-growth", "growth"}, {"retry-jitter", "jitter"}}},
 };
 
 struct time_of_option {

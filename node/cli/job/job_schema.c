@@ -252,10 +252,21 @@ static bool read_demand(struct job_reading *reading, const struct job_file_node 
     return true;
 }
 
-// `5`, or {times: 5, delay: 1m, growth: 2}.
+static bool read_growth(struct job_reading *reading, const struct job_file_node *node)
+{
+    bool is_word = node->kind == JOB_FILE_SCALAR && node->text[0] >= 'A';
+    if (!is_word)
+        return job_value_factor(&reading->value, node, &reading->definition->retry_growth_milli);
+    reading->definition->retry_is_linear = strcmp(node->text, "linear") == 0;
+    return reading->definition->retry_is_linear ||
+           job_reading_refuse(reading, node, "`%.40s`: write linear, or a factor from 1 to 100 like 2 or 1.5",
+                              node->text);
+}
+
+// `5`, or {times: 5, delay: 1m, growth: 2, jitter: 10s}.
 static bool read_retry(struct job_reading *reading, const struct job_file_node *node)
 {
-    static const char *const KEYS[] = {"times", "delay", "growth"};
+    static const char *const KEYS[] = {"times", "delay", "growth", "jitter"};
     const struct job_file_node *times = job_reading_main(reading, node, KEYS, COUNT_OF(KEYS)),
                                *growth = job_file_find(node, "growth");
     uint64_t count;
@@ -263,7 +274,8 @@ static bool read_retry(struct job_reading *reading, const struct job_file_node *
         return false;
     reading->definition->retry_times = (uint32_t)count;
     return job_reading_span(reading, node, "delay", &reading->definition->retry_delay_ms) &&
-           (!growth || job_value_factor(&reading->value, growth, &reading->definition->retry_growth_milli));
+           job_reading_span(reading, node, "jitter", &reading->definition->retry_jitter_ms) &&
+           (!growth || read_growth(reading, growth));
 }
 
 static bool read_keep(struct job_reading *reading, const struct job_file_node *node)

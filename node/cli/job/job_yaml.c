@@ -264,7 +264,8 @@ static void add_input(struct buffer *out, const struct definition *definition)
 static void add_retry(struct buffer *out, const struct definition *definition)
 {
     size_t shown = 0;
-    if (!definition->retry_times && !definition->retry_delay_ms && !definition->retry_growth_milli)
+    if (!definition->retry_times && !definition->retry_delay_ms && !definition->retry_growth_milli &&
+        !definition->retry_is_linear && !definition->retry_jitter_ms)
         return;
     yaml_writer_key(out, "retry");
     yaml_writer_entry(out, &shown, "times");
@@ -272,6 +273,9 @@ static void add_retry(struct buffer *out, const struct definition *definition)
     yaml_writer_span_entry(out, &shown, "delay", definition->retry_delay_ms);
     if (definition->retry_growth_milli) // 32 bits have ten digits, so none is rounded away
         print_append(out, ", growth: %.10g", definition->retry_growth_milli / 1000.0);
+    if (definition->retry_is_linear)
+        buffer_add_text(out, ", growth: linear");
+    yaml_writer_span_entry(out, &shown, "jitter", definition->retry_jitter_ms);
     buffer_add_text(out, "}\n");
 }
 

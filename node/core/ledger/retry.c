@@ -1,6 +1,7 @@
 #include "node/core/ledger/retry.h"
 
 #include "node/core/ledger/known.h"
+#include "node/core/ledger/occurrence.h"
 #include "proto/definition.h"
 
 #define DAY_MS (24 * 3600 * 1000LL)
@@ -74,9 +75,37 @@ int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, en
     double delay = (double)definition->retry_delay_ms;
     if (status == LEDGER_LOST)
         return 0;
+    if (definition->retry_is_linear)
+        delay *= attempt;
     for (uint32_t i = 1; i < attempt; i++)
         delay = delay * (definition->retry_growth_milli ? definition->retry_growth_milli : 1000) / 1000;
     return (int64_t)MIN_OF(delay, (double)DAY_MS);
+}
+
+static uint64_t jitter_ms(const struct definition *definition, const struct known_key *key, uint32_t attempt)
+{
+    char job[NAME_JOB_ROOM];
+    struct hasher hasher;
+    uint64_t number = 0;
+    name_join_job(definition->namespace_name, definition->name, job);
+    const struct ledger_occurrence occurrence = known_occurrence(job, definition->life, key);
+    const struct occurrence_id id = occurrence_id_of(&occurrence);
+    hasher_start(&hasher, "katydid-retry-1");
+    hasher_add(&hasher, &id.hash, sizeof id.hash);
+    hasher_add_u64(&hasher, attempt);
+    const struct hash hash = hasher_finish(&hasher);
+    for (size_t i = 0; i < sizeof number; i++)
+        number = number << 8 | hash.b[i];
+    return number % (definition->retry_jitter_ms + 1);
+}
+
+int64_t retry_wait_ms(const struct definition *definition, const struct known_key *key, uint32_t attempt,
+                      enum ledger_status status)
+{
+    int64_t wait_ms = retry_delay_ms(definition, attempt, status);
+    if (definition->retry_jitter_ms && status != LEDGER_LOST)
+        wait_ms += (int64_t)jitter_ms(definition, key, attempt);
+    return MIN_OF(wait_ms, DAY_MS);
 }
 
 // What an attempt follows may have ended so long ago that memory has forgotten it: then it was claimed when
@@ -94,11 +123,11 @@ static bool find_unexplained(const struct definition *definition, const struct k
         if (due->attempts[i].number == open->number)
             claimed_ms = MIN_OF(claimed_ms, due->attempts[i].claimed_ms);
     }
-    *ret =
-        (struct retry){.attempt = open->number,
-                       .open = open,
-                       .since_ms = claimed_ms,
-                       .start_ms = claimed_ms + retry_delay_ms(definition, open->number - 1, LEDGER_FAILED)};
+    *ret = (struct retry){.attempt = open->number,
+                          .open = open,
+                          .since_ms = claimed_ms,
+                          .start_ms = claimed_ms +
+                                      retry_wait_ms(definition, &due->key, open->number - 1, LEDGER_FAILED)};
     return true;
 }
 
@@ -115,8 +144,8 @@ bool retry_find(const struct definition *definition, const struct known_due *due
     *ret = (struct retry){.attempt = open ? open->number : ended->number + 1,
                           .open = open,
                           .since_ms = ended->ended_ms,
-                          .start_ms =
-                              ended->ended_ms + retry_delay_ms(definition, ended->number, ended->status)};
+                          .start_ms = ended->ended_ms +
+                                      retry_wait_ms(definition, &due->key, ended->number, ended->status)};
     assert(ret->attempt > ended->number); // what ended is not said again
     return true;
 }

@@ -13,6 +13,7 @@ struct definition;
 struct known;
 struct known_attempt;
 struct known_due;
+struct known_key;
 
 enum { RETRY_PAUSE_MS = 3600 * 1000 }; // for a job that ended two machines
 
@@ -30,6 +31,10 @@ bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum
 // The backoff: what waits between the end of this attempt and the start of the next, a day at most. It grows
 // with each attempt as the definition says; what was lost is run again at once.
 int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, enum ledger_status status);
+// The same with its jitter, which is a hash of the occurrence and the attempt: what failed at one moment does
+// not come back at one moment, and every node finds the same. A day at most, too.
+int64_t retry_wait_ms(const struct definition *definition, const struct known_key *key, uint32_t attempt,
+                      enum ledger_status status);
 // The attempt to follow. False: none does; the first attempt of a due time follows nothing.
 bool retry_find(const struct definition *definition, const struct known_due *due, struct retry *ret);
 

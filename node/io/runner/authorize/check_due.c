@@ -19,7 +19,10 @@ static int64_t earlier_attempts_ms(const struct check *check)
     int64_t delay_ms = (int64_t)definition->retry_delay_ms, sum_ms = 0;
     for (unsigned attempt = 1; attempt < check->start->attempt && sum_ms < SEEN_AGE_MS; attempt++) {
         sum_ms += MIN_OF(limit_ms, CHECK_DAY_MS * 8) + MIN_OF(grace_ms, CHECK_DAY_MS) +
-                  MIN_OF(delay_ms, CHECK_DAY_MS * 8);
+                  MIN_OF(delay_ms, CHECK_DAY_MS * 8) +
+                  MIN_OF((int64_t)definition->retry_jitter_ms, CHECK_DAY_MS);
+        if (definition->retry_is_linear)
+            delay_ms += (int64_t)definition->retry_delay_ms;
         if (definition->retry_growth_milli > GROWTH_ONE && delay_ms < CHECK_DAY_MS * 8)
             delay_ms = delay_ms * (int64_t)definition->retry_growth_milli / GROWTH_ONE;
     }

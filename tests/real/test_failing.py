@@ -1,0 +1,29 @@
+# test_failing.py - what a job says about its own failures: retries, limits, patterns, pausing itself.
+import os
+
+import fleet
+import story
+
+
+class Failing(story.Story):
+    def setUp(self):
+        self.node = self.fleet.first_node()
+
+    def run_job(self, name, *options, status=fleet.DONE):
+        self.node.add(name, "--every", "30d", *options)
+        return self.node.ask("run", name, "--wait", status=status)
+
+    def test_waits_grow_evenly(self):
+        path = self.fleet.path("times")
+        self.node.add("flaky", "--every", "30d", "--retry", "3", "--retry-delay", "200ms", "--retry-growth", "linear",
+                      "--retry-jitter", "50ms", "--shell", f"date +%s%3N >> {path}; test $(wc -l < {path}) = 4")
+        self.node.run("run", "flaky")
+        fleet.wait_until(lambda: self.node.ended("flaky", "ok"), 60, "the fourth attempt has ended")
+        with open(path, encoding="ascii") as file:
+            times = [int(line) for line in file]
+        for attempt in (1, 2, 3):
+            self.assertGreaterEqual(times[attempt] - times[attempt - 1], 200 * attempt)
+
+
+if __name__ == "__main__":
+    story.main()
