@@ -25,5 +25,14 @@ class Failing(story.Story):
             self.assertGreaterEqual(times[attempt] - times[attempt - 1], 200 * attempt)
 
 
+    def test_the_total_limit_ends_what_runs(self):
+        self.node.add("slow", "--every", "30d", "--total-limit", "1s", "--retry", "5", "--", "sleep", "1000")
+        self.node.run("run", "slow")
+        fleet.wait_until(lambda: self.node.ended("slow"), 60, "it has ended")
+        row = self.node.ended("slow")[0]
+        self.assertIn(row["outcome"], ("timeout", "missed"))  # the second on a machine that stood still
+        self.assertIn("total limit", row["reason"])
+
+
 if __name__ == "__main__":
     story.main()

@@ -374,7 +374,7 @@ static bool is_justified(const struct sim *sim, const struct sim_start *earlier,
         return sim_heard_nothing_of(sim, earlier->node, earlier->started_ms);
     if (is_end_unknown(sim, earlier, later->node))
         return true;
-    return earlier->status != LEDGER_OK && later->attempt > earlier->attempt;
+    return (earlier->status != LEDGER_OK || earlier->is_judged) && later->attempt > earlier->attempt;
 }
 
 // Whoever is up had a disk that kept nothing then, and has begun anew since.
@@ -436,6 +436,7 @@ void sim_check_started(struct sim *sim, struct sim_node *node, const struct sim_
     *start = (struct sim_start){.occurrence = run->occurrence,
                                 .run = run->id,
                                 .due_ms = occurrence->due_ms,
+                                .is_judged = run->is_judged,
                                 .attempt = run->start.attempt,
                                 .node = node->index,
                                 .id = node->identity->id,

@@ -32,6 +32,7 @@ struct sim_start { // a run that began
     int64_t started_wall_ms, ended_wall_ms; // by the node's clock
     uint64_t started_ms, ended_ms;          // true; 0: lives
     enum ledger_status status;              // as the runner told it; open: lives
+    bool is_judged;                         // its outcome may be another than that: its story says which
     bool is_acknowledged;                   // the network process has it on disk
     uint64_t acknowledged_ms;               // ends of short periods are held for a while, and told then
     bool is_lost;                           // it died with its runner or its machine

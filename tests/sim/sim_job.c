@@ -180,6 +180,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .retry_growth_milli = job->retry_growth_milli,
                                     .retry_is_linear = job->retry_is_linear,
                                     .retry_jitter_ms = job->retry_jitter_ms,
+                                    .total_limit_ms = job->total_limit_ms,
                                     .time_limit_ms = job->time_limit_ms,
                                     .grace_ms = job->grace_ms,
                                     .priority = job->priority ? job->priority + 1 : 0,

@@ -128,7 +128,7 @@ static void check_run(struct sim *sim, const struct sim_node *node, const struct
     bool is_then = sim_check_was_false(sim, start) ||
                    (is_when(sim, row->started_ms, start->started_wall_ms, start->started_ms) &&
                     is_when(sim, row->ended_ms, start->ended_wall_ms, start->ended_ms));
-    if (!sim_rule(sim, SIM_RULE_TRUE, row->status == start->status && is_then))
+    if (!sim_rule(sim, SIM_RULE_TRUE, (row->status == start->status || start->is_judged) && is_then))
         sim_fail(sim, "%s says %s was %s from %lld to %lld, but it was %s from %lld to %lld",
                  node->identity->name, row->job, ledger_status_text(row->status), (long long)row->started_ms,
                  (long long)row->ended_ms, ledger_status_text(start->status),

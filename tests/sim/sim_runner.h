@@ -37,6 +37,7 @@ struct sim_run { // also its line in the journal
     enum sim_run_state state;
     struct sim_work work;
     uint64_t grace_ms, time_limit_ms;
+    bool is_judged; // its job has more to say of its end than the runner knows
     int32_t pid;
     int64_t started_wall_ms;
     uint64_t started_ms, ended_ms, acknowledged_ms; // true times; 0 not yet

@@ -353,6 +353,7 @@ void sim_runner_begin(struct sim_runner *runner, const struct frame *frame,
         .grace_ms = definition->grace_ms ? definition->grace_ms : (uint64_t)DEFINITION_GRACE_MS_DEFAULT,
         .time_limit_ms = definition->time_limit_ms ? definition->time_limit_ms
                                                    : (uint64_t)DEFINITION_TIME_LIMIT_MS_DEFAULT,
+        .is_judged = definition->total_limit_ms != 0,
         .pid = ++runner->pid,
         .started_wall_ms = sim_node_wall_ms(runner->node),
         .started_ms = sim->now_ms,

@@ -58,10 +58,116 @@ static void linear_waits_with_jitter_are_the_same_whoever_owns_the_job(void **st
     assert_true(jitter_ms > 1000);
 }
 
+struct told { // by a node, one a line
+    char text[16384];
+};
+
+static void take_told(const struct control_reply *reply, void *context)
+{
+    char *text = ((struct told *)context)->text, *end = text + strlen(text);
+    size_t room = sizeof(struct told) - strlen(text);
+    if (reply->kind == CONTROL_REPLY_RUN)
+        snprintf(end, room, "%s: %s\n", ledger_status_text(reply->is.run.status), reply->is.run.reason);
+}
+
+static bool says(struct sim_node *node, struct control_request request, const char *part)
+{
+    struct told told = {""};
+    request.job = request.kind == CONTROL_STATUS || request.kind == CONTROL_JOBS ? "" : "main/flaky";
+    request.run = "";
+    story_ask(node, &request, take_told, &told);
+    return strstr(told.text, part) != NULL;
+}
+
+static bool runs_say(struct sim_node *node, const char *part)
+{
+    return says(node, (struct control_request){.kind = CONTROL_RUNS, .limit = 20}, part);
+}
+
+static void the_attempt_that_runs_at_the_total_limit_is_ended(void **state)
+{
+    (void)state;
+    struct sim_job job = flaky;
+    job.work[0] = "for=100000";
+    job.retry_times = 5;
+    job.retry_delay_ms = MINUTES(1);
+    job.total_limit_ms = MINUTES(4);
+    for (enum blow blow = BLOW_NONE; blow < BLOW_COUNT; blow++) {
+        struct sim *sim = story_begin(4 + blow, 3, "2026-09-22 10:00:00");
+        story_define(sim->nodes[0], &job);
+        story_until(sim, blow == BLOW_DEATH ? "2026-09-22 10:02:50" : "2026-09-22 10:04:00");
+        struct sim_node *node = strike(sim, blow);
+        story_until(sim, "2026-09-22 10:10:00");
+        assert_int_equal(story_starts(sim, "flaky"), 2);
+        assert_in_range(sim->check->starts[1].ended_wall_ms - story_time("2026-09-22 10:05:00"), 0, 200);
+        assert_true(
+            runs_say(node, "failed: it still ran when its total limit had passed")); // as the first did
+        story_end(sim);
+    }
+}
+
+static void a_run_that_ignores_the_polite_signal_is_a_timeout(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(20, 1, "2026-09-22 10:00:20");
+    struct sim_job job = flaky;
+    job.work[0] = "for=100000";
+    job.work[1] = "deaf";
+    job.total_limit_ms = SECONDS(30);
+    story_define(sim->nodes[0], &job);
+    story_until(sim, "2026-09-22 10:01:35");
+    sim_node_kill_network(sim->nodes[0]);
+    story_until(sim, "2026-09-22 10:02:00");
+    assert_true(runs_say(sim->nodes[0], "timeout: it still ran when its total limit had passed"));
+    story_end(sim);
+}
+
+static void no_attempt_of_an_order_begins_after_the_total_limit(void **state)
+{
+    (void)state;
+    struct sim_job job = flaky;
+    job.anchor_ms = (int64_t)MINUTES(50);
+    job.retry_times = 9;
+    job.retry_delay_ms = MINUTES(1);
+    job.total_limit_ms = SECONDS(150);
+    for (enum blow blow = BLOW_NONE; blow < BLOW_COUNT; blow++) {
+        struct sim *sim = story_begin(7 + blow, 3, "2026-09-22 10:00:00");
+        story_define(sim->nodes[0], &job);
+        story_until(sim, "2026-09-22 10:01:00");
+        story_run_now(sim->nodes[0], "flaky");
+        story_until(sim, "2026-09-22 10:02:10");
+        struct sim_node *node = strike(sim, blow);
+        story_until(sim, "2026-09-22 10:10:00");
+        assert_int_equal(story_starts(sim, "flaky"), 3);
+        assert_true(runs_say(node, "failed: attempt 4 would begin after its total limit"));
+        story_end(sim);
+    }
+}
+
+static void what_waits_beyond_the_total_limit_is_missed(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(10, 1, "2026-09-22 10:00:20");
+    struct sim_job job = flaky;
+    job.total_limit_ms = MINUTES(2);
+    story_define(sim->nodes[0], &job);
+    sim_node_power_cut(sim->nodes[0]);
+    story_until(sim, "2026-09-22 10:04:00"); // without the limit it would be caught up
+    sim_node_switch_on(sim->nodes[0]);
+    story_until(sim, "2026-09-22 10:06:00");
+    assert_int_equal(story_starts(sim, "flaky"), 0);
+    assert_true(runs_say(sim->nodes[0], "missed: its total limit passed"));
+    story_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(linear_waits_with_jitter_are_the_same_whoever_owns_the_job),
+        cmocka_unit_test(the_attempt_that_runs_at_the_total_limit_is_ended),
+        cmocka_unit_test(a_run_that_ignores_the_polite_signal_is_a_timeout),
+        cmocka_unit_test(no_attempt_of_an_order_begins_after_the_total_limit),
+        cmocka_unit_test(what_waits_beyond_the_total_limit_is_missed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -143,6 +143,20 @@ static void lateness_within_the_window_or_after_waiting_is_accepted(void **state
     support_attack_started(runner, &start);
 }
 
+static void no_attempt_begins_after_the_total_limit(void **state)
+{
+    struct support_runner *runner = *state;
+    struct definition definition = support_runner_definition(runner, "job", "true");
+    definition.total_limit_ms = 20 * 60000;
+    struct frame_start start = support_attack_define(runner, &definition);
+    start.attempt = 2;
+    start.cause = FRAME_RETRY;
+    start.due_ms -= 5 * 60000;
+    support_attack_started(runner, &start);
+    start.due_ms -= 20 * 60000;
+    support_attack_denied(runner, &start, 4, "beyond its total limit");
+}
+
 static void nothing_begins_after_its_deadline(void **state)
 {
     struct support_runner *runner = *state;
@@ -456,6 +470,7 @@ int main(int argc, char **argv)
         TEST(a_due_time_that_is_none_or_in_the_future_or_too_old),
         TEST(an_interval_from_the_end_of_a_run_cannot_be_hurried),
         TEST(lateness_within_the_window_or_after_waiting_is_accepted),
+        TEST(no_attempt_begins_after_the_total_limit),
         TEST(nothing_begins_after_its_deadline),
         TEST(a_clock_that_is_said_to_be_wrong_hurries_nothing),
         TEST(jitter_and_spread_make_the_window_wider),

@@ -9,6 +9,7 @@
 #include "node/core/ledger/history.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/run/runs.h"
+#include "node/core/schedule/ending.h"
 #include "node/core/self/self.h"
 
 #include <stdio.h>
@@ -99,6 +100,16 @@ static bool is_lost_for_good(const struct api *api, const struct history_due *du
            api->self->wall_ms - history_time_ms(due) > ANSWER_SETTLED_MS;
 }
 
+// An attempt that failed outweighs a later one that the total limit ended or kept from beginning, and yet
+// that is why it is over. "": it was not the total limit.
+static const char *limit_reason(const struct history_due *due)
+{
+    for (size_t i = 0; i < due->run_count; i++)
+        if (due->runs[i].reason && ending_is_of_limit(due->runs[i].reason))
+            return due->runs[i].reason;
+    return due->reason && ending_is_of_limit(due->reason) ? due->reason : "";
+}
+
 struct control_run api_run_row(struct api *api, const struct history_due *due,
                                char trigger_text[TRIGGER_TEXT_SIZE])
 {
@@ -142,6 +153,8 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
         row.reason = open_reason(run);
     else if (run->reason && run->status >= due->verdict)
         row.reason = run->reason;
+    if (row.status == LEDGER_FAILED && !row.reason[0])
+        row.reason = limit_reason(due);
     return row;
 }
 

@@ -1,9 +1,13 @@
 #include "node/core/job/start_time.h"
 
+#include "crdt/table.h"
+#include "crdt/table_record.h"
 #include "node/core/calendar/due.h"
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/known.h"
 #include "node/core/self/self.h"
+#include "proto/arena.h"
+#include "proto/change.h"
 #include "proto/definition.h"
 #include "proto/ids.h"
 
@@ -12,20 +16,65 @@ bool start_time_is_caught_up(const struct known_key *key, int64_t claimed_ms)
     return key->due_ms && hash_is_zero(&key->cause) && key->due_ms + START_TIME_LATE_MS < claimed_ms;
 }
 
+// An order may be for later. When the table has forgotten it, that time is long past.
+static int64_t ordered_ms(const struct jobs *jobs, const struct known_key *key)
+{
+    const struct table_record *record =
+        table_find_record(&jobs->self->table, &(struct record_id){key->cause});
+    struct arena arena = {0};
+    struct order order = {0};
+    if (record && record->kind == TABLE_RECORD_ORDER)
+        table_record_order(record, &arena, &order);
+    arena_deinit(&arena);
+    return order.not_before_ms;
+}
+
+// INT64_MAX: nothing is known of it.
+static int64_t became_due_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key)
+{
+    if (hash_is_zero(&key->cause))
+        return key->due_ms;
+    const struct known_due *due = known_find(&job->known, key);
+    int64_t first_ms = INT64_MAX;
+    for (size_t i = 0; due && i < due->attempt_count; i++) {
+        const struct known_attempt *attempt = &due->attempts[i];
+        int64_t at_ms = attempt->claimed_ms ? attempt->claimed_ms : attempt->ended_ms;
+        first_ms = MIN_OF(first_ms, at_ms);
+    }
+    return MAX_OF(first_ms, ordered_ms(jobs, key));
+}
+
+int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key)
+{
+    const struct definition *definition = jobs_definition(jobs, job);
+    int64_t limit_ms = definition ? (int64_t)definition->total_limit_ms : 0;
+    int64_t due_ms = limit_ms ? became_due_ms(jobs, job, key) : INT64_MAX;
+    return due_ms == INT64_MAX ? INT64_MAX : due_ms + limit_ms;
+}
+
 int64_t start_time_deadline_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key)
 {
     const struct definition *definition = jobs_definition(jobs, job);
     bool is_of_schedule = definition && key->trigger < definition->trigger_count && key->due_ms &&
                           hash_is_zero(&key->cause) && key->schedule_version == job->schedule_version;
     uint64_t expires_ms = is_of_schedule ? definition->triggers[key->trigger].expires_ms : 0;
-    return expires_ms ? key->due_ms + (int64_t)expires_ms : INT64_MAX;
+    int64_t limit_ms = start_time_limit_ms(jobs, job, key);
+    return expires_ms ? MIN_OF(key->due_ms + (int64_t)expires_ms, limit_ms) : limit_ms;
 }
 
 bool start_time_is_over(const struct jobs *jobs, const struct job *job, const struct known_key *key)
 {
     const struct known_due *due = known_find(&job->known, key);
     bool has_begun = due && known_last_ended(due);
-    return !has_begun && jobs->self->wall_ms > start_time_deadline_ms(jobs, job, key);
+    return jobs->self->wall_ms >
+           (has_begun ? start_time_limit_ms(jobs, job, key) : start_time_deadline_ms(jobs, job, key));
+}
+
+const char *start_time_why_over(const struct jobs *jobs, const struct job *job, const struct known_key *key)
+{
+    return jobs->self->wall_ms > start_time_limit_ms(jobs, job, key)
+               ? "its total limit passed before it could start"
+               : "its deadline passed before it could start";
 }
 
 // What of a span from an instant on lies before the deadline.

@@ -35,4 +35,11 @@ bool start_time_is_over(const struct jobs *jobs, const struct job *job, const st
 // Was it claimed too late for a start on time?
 bool start_time_is_caught_up(const struct known_key *key, int64_t claimed_ms);
 
+// The end of its total limit: no attempt begins after it, so the deadline is no later, and one that runs is
+// ended (schedule/ending.h). It counts from the due time; for what happened or was ordered, from the first
+// claim. INT64_MAX: it has none.
+int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key);
+// For the verdict on one that is over.
+const char *start_time_why_over(const struct jobs *jobs, const struct job *job, const struct known_key *key);
+
 #endif

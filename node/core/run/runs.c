@@ -178,13 +178,18 @@ uint64_t runs_deadline_ms(const struct runs *runs)
 {
     if (runs->needs_resume)
         return runs->self->now_ms;
+    int64_t limit_ms = INT64_MAX;
     for (size_t i = 0; i < runs->count; i++) {
         const struct run *run = runs->items[i];
+        if (run->limit_ms && !run->is_overdue && run->state == RUN_RUNNING)
+            limit_ms = MIN_OF(limit_ms, run->limit_ms);
         if (run->state == RUN_STARTING || run->state == RUN_ENDED || log_is_waiting(&run->log) ||
             (!run->output_ended && log_has_kept(runs, &run->log)))
             return MAX_OF(runs->tick_ms, runs->self->now_ms);
     }
-    return UINT64_MAX;
+    if (limit_ms == INT64_MAX)
+        return UINT64_MAX;
+    return MAX_OF(runs->tick_ms, runs->self->now_ms + (uint64_t)MAX_OF(limit_ms - runs->self->wall_ms, 0));
 }
 
 size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *only)

@@ -52,6 +52,8 @@ struct run {
     bool is_cancelled;
     bool was_held;         // by a condition of its job, at an earlier START (schedule/condition.h)
     int64_t ready_ms;      // wall: when it could first have started
+    int64_t limit_ms;      // wall: it is ended then (schedule/ending.h); 0: never
+    bool is_overdue;       // and the runner was told to
     struct frame ended;    // of ENDED or DENIED
     uint64_t ended_now_ms; // monotonic
     struct log log;

@@ -7,6 +7,7 @@
 #include "node/core/ledger/occurrence.h"
 #include "node/core/run/runs.h"
 #include "node/core/schedule/condition.h"
+#include "node/core/schedule/ending.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
@@ -20,6 +21,7 @@ void launch_again(struct schedule *schedule, struct run *run)
     const struct job *job = jobs_find(schedule->jobs, run->job);
     if (job && !job->needs_clock)
         frame.start.clock_offset_ms = schedule->self->clock.correction_ms;
+    ending_prepare(schedule, run);
     run->sent_ms = schedule->self->now_ms;
     if (run->start.member.change) // the runner judges the node by its labels
         (void)comings_feed(schedule->causes, &run->start.cause_record);

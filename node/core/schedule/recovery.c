@@ -74,7 +74,8 @@ struct plan { // what is to be done about one due time
     bool ends_machines; // ledger/retry.h
     struct retry_machines ended;
     bool is_after_loss;
-    int64_t queued_ms; // it was waiting for its turn here since then, and goes on with that; 0: no
+    int64_t queued_ms;    // it was waiting for its turn here since then, and goes on with that; 0: no
+    bool is_beyond_limit; // the attempt to follow would begin after the total limit
 };
 
 static bool is_reported(const struct schedule *schedule, const struct job *job,
@@ -156,6 +157,7 @@ static enum ledger_status verdict_of(const struct schedule *schedule, const stru
         plan->key.schedule_version == job->schedule_version || plan->key.trigger == OCCURRENCE_ORDER;
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     bool is_too_late =
+        plan->is_beyond_limit ||
         (!plan->queued_ms && plan->first_ms + window_ms(schedule, job, plan) < schedule->self->wall_ms) ||
         start_time_is_over(schedule->jobs, job, &plan->key);
     enum ledger_status given_up = plan->may_have_run ? LEDGER_LOST : LEDGER_MISSED;
@@ -175,15 +177,17 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
                       enum ledger_status status)
 {
     char reason[160];
-    assert(plan->open || plan->ends_machines);
+    assert(plan->open || plan->ends_machines || plan->is_beyond_limit);
     if (status == LEDGER_CANCELLED)
         snprintf(reason, sizeof reason, "cancelled before attempt %u started", plan->attempt);
     else if (plan->ends_machines)
         snprintf(reason, sizeof reason, "%.40s and %.40s went down while it ran: not repeated elsewhere",
                  fleet_node_name(schedule->fleet, &plan->ended.ids[0]),
                  fleet_node_name(schedule->fleet, &plan->ended.ids[1]));
+    else if (status == LEDGER_MISSED && plan->is_beyond_limit)
+        snprintf(reason, sizeof reason, "attempt %u would begin after its total limit", plan->attempt);
     else if (status == LEDGER_MISSED && start_time_is_over(schedule->jobs, job, &plan->key))
-        snprintf(reason, sizeof reason, "its deadline passed before it could start");
+        snprintf(reason, sizeof reason, "%s", start_time_why_over(schedule->jobs, job, &plan->key));
     else if (plan->attempt > 1 && plan->fate != FATE_LOST)
         snprintf(reason, sizeof reason, "no node was there to start attempt %u in time", plan->attempt);
     else
@@ -224,7 +228,8 @@ static void carry_out(struct schedule *schedule, struct job *job, const struct k
         story_add(schedule->self, job, &plan->key, "%s died after claiming attempt %u",
                   fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
     if (status != LEDGER_OPEN) {
-        if (plan->open || plan->ends_machines) // else it has an outcome, and nothing that waits
+        // Else it has an outcome, and nothing that waits. What comes after the job is told that none follows.
+        if (plan->open || plan->ends_machines || plan->is_beyond_limit)
             close_due(schedule, job, plan, status);
         return;
     }
@@ -277,6 +282,8 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct kn
         plan.attempt = retry.attempt;
         plan.since_ms = retry.since_ms;
         plan.start_ms = plan.first_ms = retry.start_ms;
+        plan.is_beyond_limit = MAX_OF(retry.start_ms, schedule->self->wall_ms) >=
+                               start_time_limit_ms(schedule->jobs, job, &due->key);
         plan.is_after_loss = has_time && ended && ended->status == LEDGER_LOST;
         if (plan.is_after_loss) // the loss may be noticed long after others ran it, and forgot that they did
             plan.first_ms =

@@ -16,6 +16,7 @@
 #include "node/core/run/runs.h"
 #include "node/core/schedule/admission.h"
 #include "node/core/schedule/condition.h"
+#include "node/core/schedule/ending.h"
 #include "node/core/schedule/launch.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/schedule/strays.h"
@@ -104,6 +105,7 @@ static void finish(struct schedule *schedule, struct run *run)
     const struct frame *ended = &run->ended;
     const struct known_key key = run->key;
     assert(run->state == RUN_ENDED);
+    ending_judge(run);
     enum ledger_status status = ended->kind == FRAME_DENIED ? LEDGER_DENIED : ended->status;
     if (run->is_cancelled && status != LEDGER_OK && status != LEDGER_DENIED)
         status = LEDGER_CANCELLED;
@@ -407,6 +409,7 @@ void run_events_tick(struct schedule *schedule)
             if (i >= schedule->runs->count || schedule->runs->items[i] != run)
                 continue;
         }
+        ending_tick(schedule, run);
         log_tick(schedule->runs, &run->log);
         if (!run->output_ended)
             log_release(schedule->runs, &run->log, 1);

@@ -84,7 +84,7 @@ void schedule_close(struct schedule *schedule, struct job *job, const struct kno
 
 void schedule_close_expired(struct schedule *schedule, struct job *job, const struct known_key *key)
 {
-    schedule_close(schedule, job, key, LEDGER_MISSED, "its deadline passed before it could start");
+    schedule_close(schedule, job, key, LEDGER_MISSED, start_time_why_over(schedule->jobs, job, key));
 }
 
 uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct jobs_slot *slot,

@@ -7,6 +7,7 @@
 #include "node/core/run/log.h"
 #include "node/core/run/runs.h"
 #include "node/core/schedule/admission.h"
+#include "node/core/schedule/ending.h"
 #include "node/core/schedule/run_events.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/self.h"
@@ -136,6 +137,7 @@ struct run *strays_adopt(struct schedule *schedule, const struct frame *frame)
     run->started_ms = frame->started_ms;
     run->output_ended = frame->kind == FRAME_ENDED;
     admission_adopt(schedule, job, run);
+    ending_prepare(schedule, run);
     log_resume(schedule->runs, &run->log, frame->taken);
     if (frame->kind == FRAME_RUNNING)
         story_add(schedule->self, job, &run->key, "found running and adopted");

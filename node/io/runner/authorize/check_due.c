@@ -102,6 +102,8 @@ static int judge_time(struct check *check, const struct due *due)
     int64_t end_ms;
     if (due_is_blacked_out(due, due_ms, &end_ms))
         return check_deny(check, "it lies in a blackout");
+    if (check->definition.total_limit_ms && late_ms > (int64_t)check->definition.total_limit_ms)
+        return check_deny(check, "it is %lld s late, beyond its total limit", (long long)(late_ms / 1000));
     if (late_ms > window_ms(check, due))
         return check_deny(check, "it is %lld s late, beyond its window", (long long)(late_ms / 1000));
     return 0;

@@ -1,0 +1,23 @@
+// ending.h - what its job makes of the end of a run, beyond what the runner can tell.
+//
+// The runner knows one attempt and its exit code. The total limit spans waiting and all attempts
+// (job/start_time.h): a run that lives at its end is told to go as if cancelled, and is a timeout however it
+// exits. That follows from when it ended, so a new network process says the same.
+#ifndef NODE_CORE_SCHEDULE_ENDING_H
+#define NODE_CORE_SCHEDULE_ENDING_H
+
+#include <stdbool.h>
+
+struct run;
+struct schedule;
+
+// Before START is sent, and when a run is adopted: notes what it will be judged by.
+void ending_prepare(struct schedule *schedule, struct run *run);
+// Ends it when its total limit has come.
+void ending_tick(struct schedule *schedule, struct run *run);
+// It has ended and all its output is heard: corrects status and reason in run->ended.
+void ending_judge(struct run *run);
+// Does this reason of a result or a verdict speak of the total limit?
+bool ending_is_of_limit(const char *reason);
+
+#endif
