@@ -117,6 +117,8 @@ enum definition_preemptible {
     OPTION("retry-jitter", "DUR", false, "each wait is up to so much longer, alike on every node")           \
     FIELD(82, SPAN, total_limit_ms, LIMIT_PERIOD_MS_MAX, "total_limit", HOW, "total-limit", "DUR",           \
           "end it so long after it was due, with all waiting and all attempts", NO_WORDS)                    \
+    FIELD(83, COUNT, pause_after, 50, "pause_after", HOW, "pause-after", "N",                                \
+          "it pauses itself when so many due times failed in a row, until resume", NO_WORDS)                 \
     OPTION("env", "K=V", true, "a variable of its environment")                                              \
     FIELD(33, PATH, directory, 0, "directory", WHO, "directory", "PATH",                                     \
           "where it starts (default: the home of the user)", NO_WORDS)                                       \

@@ -36,6 +36,7 @@
 #include "node/core/run/ledger_flush.h"
 #include "node/core/schedule/barred.h"
 #include "node/core/schedule/run_events.h"
+#include "node/core/schedule/self_pause.h"
 #include "node/core/schedule/stall.h"
 #include "node/core/schedule/strays.h"
 #include "node/core/self/clock.h"
@@ -116,6 +117,7 @@ void core_free(struct core *core)
     coalesce_deinit(&core->runs.held);
     runs_deinit(&core->runs);
     strays_deinit(&core->schedule.strays);
+    free(core->schedule.readings);
     answers_deinit(&core->answers);
     ends_deinit(&core->causes.ends);
     owners_deinit(&core->jobs.owners);
@@ -418,7 +420,8 @@ static void row_read(struct core *core, uint64_t query, const struct event_row *
     if (!query)
         load_row(core, row);
     else if (!anti_entropy_row(&core->ledger, query, row) && !takeover_row(&core->takeovers, query, row) &&
-             !ask_row(&core->intake, query, row) && !run_events_row(&core->schedule, query, row))
+             !ask_row(&core->intake, query, row) && !run_events_row(&core->schedule, query, row) &&
+             !self_pause_row(&core->schedule, query, row))
         api_row(&core->api, query, row, &core->self.id);
 }
 
@@ -427,7 +430,8 @@ static void rows_read(struct core *core, uint64_t query, bool failed, bool more)
     if (query) {
         if (!anti_entropy_rows_done(&core->ledger, query, more) &&
             !takeover_rows_done(&core->takeovers, query) && !ask_rows_done(&core->intake, query, failed) &&
-            !run_events_rows_done(&core->schedule, query, more))
+            !run_events_rows_done(&core->schedule, query, more) &&
+            !self_pause_rows_done(&core->schedule, query))
             api_rows_done(&core->api, query, failed);
         return;
     }

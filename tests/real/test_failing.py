@@ -34,5 +34,22 @@ class Failing(story.Story):
         self.assertIn("total limit", row["reason"])
 
 
+    def test_it_pauses_itself_until_it_is_resumed(self):
+        path = self.fleet.path("mended")
+        self.node.add("sick", "--every", "1s", "--pause-after", "2", "--", "test", "-e", path)
+
+        def is_paused():
+            return "`katydid resume sick`" in self.node.run("status", status=None).stdout
+        fleet.wait_until(is_paused, 60, "it has paused itself")
+        self.node.kill_network_process()
+        fleet.wait_until(is_paused, 60, "a new process finds it paused")
+        self.assertIn("failure 2 in a row", self.node.run("jobs").stdout)
+        self.assertEqual(len(self.node.ended("sick", "failed")), 2)
+        os.mkdir(path)
+        self.node.run("resume", "sick")
+        fleet.wait_until(lambda: self.node.ended("sick", "ok"), 60, "it runs again")
+        self.assertFalse(is_paused())
+
+
 if __name__ == "__main__":
     story.main()

@@ -181,6 +181,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .retry_is_linear = job->retry_is_linear,
                                     .retry_jitter_ms = job->retry_jitter_ms,
                                     .total_limit_ms = job->total_limit_ms,
+                                    .pause_after = job->pause_after,
                                     .time_limit_ms = job->time_limit_ms,
                                     .grace_ms = job->grace_ms,
                                     .priority = job->priority ? job->priority + 1 : 0,
@@ -294,6 +295,8 @@ struct sim_record sim_job_pause_until(struct sim *sim, const char *job, int64_t 
 struct sim_record sim_job_resume(struct sim *sim, const char *job, const struct hash *pause)
 {
     struct sim_name *name = get(sim, job);
+    if (!pause && !name->pause_count && name->job.pause_after)
+        pause = &name->definition;
     if (pause)
         return sign_pause(sim, name, 0, pause, 1);
     struct sim_record record = sign_pause(sim, name, 0, name->pauses, name->pause_count);

@@ -68,6 +68,12 @@ static void take_told(const struct control_reply *reply, void *context)
     size_t room = sizeof(struct told) - strlen(text);
     if (reply->kind == CONTROL_REPLY_RUN)
         snprintf(end, room, "%s: %s\n", ledger_status_text(reply->is.run.status), reply->is.run.reason);
+    if (reply->kind == CONTROL_REPLY_JOB && reply->is.job.paused)
+        snprintf(end, room, "%s\n", reply->is.job.problem);
+    if (reply->kind == CONTROL_REPLY_WHY)
+        snprintf(end, room, "%s\n", reply->is.why.reason);
+    if (reply->kind == CONTROL_REPLY_STATUS && reply->is.status.problem_count)
+        snprintf(end, room, "%s\n", reply->is.status.problems[reply->is.status.problem_count - 1]);
 }
 
 static bool says(struct sim_node *node, struct control_request request, const char *part)
@@ -160,6 +166,97 @@ static void what_waits_beyond_the_total_limit_is_missed(void **state)
     story_end(sim);
 }
 
+#define PAUSED "failure 3 in a row; `katydid resume flaky`"
+
+static void failures_are_counted_on_by_the_next_owner_and_every_node_tells_the_pause(void **state)
+{
+    (void)state;
+    struct sim_job job = flaky;
+    job.every_ms = MINUTES(1);
+    job.retry_times = 1;
+    job.pause_after = 3;
+    for (enum blow blow = BLOW_NONE; blow < BLOW_COUNT; blow++) {
+        struct sim *sim = story_begin(11 + blow, 3, "2026-09-22 10:00:00");
+        story_define(sim->nodes[0], &job);
+        story_until(sim, "2026-09-22 10:02:10");
+        struct sim_node *node = strike(sim, blow);
+        story_until(sim, "2026-09-22 10:06:30");
+        assert_int_equal(story_starts(sim, "flaky"), 6);
+        for (size_t i = 0; i < 3; i++) {
+            const struct control_request why = {.kind = CONTROL_WHY,
+                                                .at_ms = story_time("2026-09-22 10:04:00")};
+            if (!sim->nodes[i]->core)
+                continue;
+            assert_true(runs_say(sim->nodes[i], PAUSED));
+            assert_true(says(sim->nodes[i], why, PAUSED));
+            assert_true(says(sim->nodes[i], (struct control_request){.kind = CONTROL_JOBS}, PAUSED));
+            assert_true(says(sim->nodes[i], (struct control_request){.kind = CONTROL_STATUS}, PAUSED));
+        }
+        story_resume(node, "flaky");
+        story_until(sim, "2026-09-22 10:07:30");
+        assert_false(says(node, (struct control_request){.kind = CONTROL_JOBS}, PAUSED));
+        story_until(sim, "2026-09-22 10:12:30");
+        assert_int_equal(story_starts(sim, "flaky"), 12); // it begins to count anew
+        job.work[1] = "exit=0";
+        story_define(node, &job);
+        job.work[1] = "exit=1";
+        story_until(sim, "2026-09-22 10:17:30");
+        assert_int_equal(story_starts(sim, "flaky"), 17);
+        story_end(sim);
+    }
+}
+
+static void a_pause_outlives_weeks_without_power(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(14, 1, "2026-09-22 10:00:20");
+    struct sim_node *node = sim->nodes[0];
+    struct sim_job job = flaky;
+    job.pause_after = 3;
+    story_define(node, &job);
+    for (size_t i = 0; i < 3; i++) {
+        sim_run(sim, HOURS(5));
+        sim_node_power_cut(node);
+        sim_run(sim, HOURS(20 * 24));
+        sim_node_switch_on(node);
+    }
+    sim_run(sim, HOURS(2));
+    assert_int_equal(story_starts(sim, "flaky"), 3);
+    story_resume(node, "flaky");
+    sim_node_kill_network(node);
+    sim_run(sim, HOURS(1));
+    assert_int_equal(story_starts(sim, "flaky"), 4);
+    story_end(sim);
+}
+
+// A new process reads only what is recent, and that is all of another job.
+static void old_failures_are_read_from_disk_and_reach_the_next_owner(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(15, 2, "2026-09-22 10:00:00");
+    struct sim_job job = flaky;
+    job.every_ms = HOURS(24);
+    job.anchor_ms = (int64_t)HOURS(10) + 60000;
+    job.pause_after = 1;
+    story_define(sim->nodes[0], &job);
+    story_define(sim->nodes[0],
+                 &(struct sim_job){.name = "busy", .every_ms = SECONDS(30), .work = {"exit=1"}});
+    story_until(sim, "2026-09-22 10:00:30");
+    struct sim_node *owner = story_owner(sim, "flaky"), *other = story_other(sim, owner);
+    sim_node_power_cut(owner);
+    story_until(sim, "2026-09-22 12:30:00");
+    sim_node_power_cut(other);
+    story_until(sim, "2026-09-25 10:00:00");
+    sim_node_switch_on(other);
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(story_starts(sim, "flaky"), 1);
+    sim_node_switch_on(owner);
+    sim_run(sim, MINUTES(5));
+    assert_ptr_equal(story_owner(sim, "flaky"), owner);
+    assert_true(says(owner, (struct control_request){.kind = CONTROL_JOBS}, "paused itself"));
+    story_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -168,6 +265,9 @@ int main(void)
         cmocka_unit_test(a_run_that_ignores_the_polite_signal_is_a_timeout),
         cmocka_unit_test(no_attempt_of_an_order_begins_after_the_total_limit),
         cmocka_unit_test(what_waits_beyond_the_total_limit_is_missed),
+        cmocka_unit_test(failures_are_counted_on_by_the_next_owner_and_every_node_tells_the_pause),
+        cmocka_unit_test(a_pause_outlives_weeks_without_power),
+        cmocka_unit_test(old_failures_are_read_from_disk_and_reach_the_next_owner),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

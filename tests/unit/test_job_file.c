@@ -509,7 +509,8 @@ static void what_is_said_of_failures_is_checked_and_exported(void **state)
     (void)state;
     survives_the_round(LINE_3("{every: 5m, run: [x], retry: {times: 3, delay: 1s, growth: linear}}"));
     survives_the_round(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: 2, jitter: 5s}}"));
-    survives_the_round(LINE_3("{every: 5m, run: [x], total_limit: 90s}"));
+    survives_the_round(LINE_3("{every: 5m, run: [x], total_limit: 90s, pause_after: 3}"));
+    refused(LINE_3("{every: 5m, run: [x], pause_after: ^0}"), "from 1 to 50");
     refused(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: ^fast}}"), "write linear, or a factor");
 }
 

@@ -4,10 +4,12 @@
 #include "crdt/table_record.h"
 #include "node/core/calendar/due.h"
 #include "node/core/client/answer.h"
+#include "node/core/intake/ask.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
+#include "node/core/ledger/streak.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/self.h"
 
@@ -88,6 +90,14 @@ static struct control_reply signed_of(const struct job *job, struct signed_recor
     return reply;
 }
 
+// Only its owner knows that it has paused itself, and was asked just now. NULL: it has not.
+static const char *own_pause(const struct api *api, const struct job *job)
+{
+    bool is_fresh = job->told_ms + ASK_PATIENCE_MS >= api->self->now_ms && job->tenure.role != TENURE_OWNER;
+    const char *trouble = is_fresh ? job->told_trouble : jobs_trouble(job);
+    return trouble && streak_is_told(trouble) ? trouble : NULL;
+}
+
 static void reply_job(struct api *api, uint64_t client, const struct job *job, struct signed_records *room)
 {
     const struct jobs_last last = last_of(job);
@@ -96,9 +106,10 @@ static void reply_job(struct api *api, uint64_t client, const struct job *job, s
     char blackout[BLACKOUT_TEXT_ROOM];
     owner_rank(api->jobs, job, NULL, 0, &rank);
     blackout_tell(job, api->self->wall_ms, blackout);
-    const char *trouble = jobs_complaint(api->jobs, job);
+    const char *pause = own_pause(api, job), *trouble = pause ? pause : jobs_complaint(api->jobs, job);
     struct control_reply reply = signed_of(job, room);
     struct control_job *out = &reply.is.job;
+    out->paused |= pause != NULL;
     out->running = job->live > 0;
     out->owner = name_rank(api, &rank, keepers);
     out->keepers = keepers;

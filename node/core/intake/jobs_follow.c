@@ -222,6 +222,7 @@ static void follow_definition(struct intake *intake, struct job *job, struct tab
     job->needs_clock = needs_clock(definition);
     job->zone_tag = jobs_zone_tag(definition);
     job->max_clock_error_ms = definition->max_clock_error_ms;
+    job->can_pause_itself = definition->pause_after != 0;
     job->is_each = definition->spread == DEFINITION_SPREAD_ALL;
     job->is_anywhere = !definition->where.count && !definition->node[0] && !definition->demand.count;
     if (is_new_schedule) {

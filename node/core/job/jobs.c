@@ -8,6 +8,7 @@
 #include "node/core/calendar/due.h"
 #include "node/core/job/blackout.h"
 #include "node/core/ledger/occurrence.h"
+#include "node/core/ledger/streak.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
@@ -44,6 +45,7 @@ static void job_free(struct job *job)
 {
     jobs_free_slots(job);
     free(job->stall);
+    streak_free(job->streak);
     known_deinit(&job->known);
     jobs_clear_problem(job);
     free(job->told_trouble);
@@ -178,6 +180,8 @@ bool jobs_set_trouble(struct jobs_slot *slot, const char *text)
 
 const char *jobs_trouble(const struct job *job)
 {
+    if (job->stall && streak_is_told(job->stall->reason))
+        return job->stall->reason;
     for (size_t i = 0; !job->is_paused && i < job->slot_count; i++)
         if (job->slots[i].trouble)
             return job->slots[i].trouble;

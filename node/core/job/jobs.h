@@ -26,6 +26,7 @@ struct directory_node;
 struct due;
 struct fleet;
 struct self;
+struct streak;
 struct table_job;
 
 // One trigger of a job, for one target: up to which due time it is decided.
@@ -110,6 +111,7 @@ struct job {          // small fields stand together, in eights of bytes
     uint64_t since, signed_since; // stamps: what it starts for lies after the first; see jobs_follow_time
     uint64_t max_clock_error_ms;  // 0: no bound
     bool is_paused;
+    bool can_pause_itself;   // its definition says when (schedule/self_pause.h)
     bool is_each;            // every matching node sees to its own due times
     bool is_anywhere;        // it names no node, no labels and no demand
     bool waits;              // some trigger of it waits for something to happen
@@ -126,6 +128,7 @@ struct job {          // small fields stand together, in eights of bytes
     uint64_t zone_wanted_ms; // monotonic: since when it waits for its time zone; 0: it does not
 
     struct jobs_stall *stall; // owned; it stands still; NULL: it goes on
+    struct streak *streak;    // owned; its failures in a row; NULL: it cannot pause itself
 
     struct tenure tenure;
     struct jobs_asked *asked; // owned; while taking
@@ -223,7 +226,7 @@ void jobs_set_problem(struct job *job, const char *format, ...) PRINTF_LIKE(2, 3
 void jobs_clear_problem(struct job *job);
 // What is amiss with what a trigger waits for; "": nothing is. False: it was the same before.
 bool jobs_set_trouble(struct jobs_slot *slot, const char *text);
-const char *jobs_trouble(const struct job *job); // of the first trigger that has one; NULL: none, or paused
+const char *jobs_trouble(const struct job *job); // its own pause, or that of a trigger; NULL: none, or paused
 // Why this machine cannot tell when the job is due, in words that are the same for all jobs of that time
 // zone; NULL: it can.
 const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job);

@@ -8,6 +8,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/ledger/known.h"
+#include "node/core/ledger/streak.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/provisional.h"
 #include "node/core/replication/replication.h"
@@ -136,7 +137,8 @@ static void look(struct takeovers *takeovers, struct takeover_answer *answer, st
         answer->first_query = query->query;
     assert(query->query == answer->first_query + answer->query_count - 1); // what find_query goes by
     query->job = answer->items[shape->item].asked.job;
-    query->limit = 1000;
+    if (!query->limit)
+        query->limit = 1000;
     outbox_query(&takeovers->self->outbox, query);
 }
 
@@ -200,6 +202,13 @@ static void look_at_history(struct takeovers *takeovers, struct takeover_answer 
     look(takeovers, answer, &query, &(struct takeover_query){.item = index, .is_history = true});
 }
 
+// Whether the job has paused itself stands in its newest due times, however old they are.
+static void look_at_streak(struct takeovers *takeovers, struct takeover_answer *answer, size_t index)
+{
+    struct effect_query query = {.kind = EFFECT_QUERY_RUNS, .limit = STREAK_COUNT_MAX};
+    look(takeovers, answer, &query, &(struct takeover_query){.item = index});
+}
+
 // An order is carried out once: who takes the job must know which ones were.
 static void look_at_orders(struct takeovers *takeovers, struct takeover_answer *answer)
 {
@@ -226,6 +235,8 @@ static void gather(struct takeovers *takeovers, struct takeover_answer *answer)
         if (!job || job->life != answer->items[i].asked.life)
             continue;
         look_at_open(takeovers, answer, i, job);
+        if (job->streak)
+            look_at_streak(takeovers, answer, i);
         look_at_history(takeovers, answer, i, job);
     }
 }

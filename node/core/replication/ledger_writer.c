@@ -2,6 +2,7 @@
 
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/known.h"
+#include "node/core/ledger/streak.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
@@ -48,6 +49,8 @@ void ledger_writer_note_result(struct job *job, const struct ledger_result *resu
                                const struct node_id *signer)
 {
     known_result(&job->known, result, signer);
+    if (job->streak)
+        streak_result(job->streak, result);
     jobs_note_last(&job->last, result->status,
                    result->occurrence.due_ms ? result->occurrence.due_ms : result->started_ms);
     for (uint32_t i = 0; result->status == LEDGER_OK && i < result->count; i++) {
@@ -85,6 +88,8 @@ void ledger_writer_write_verdict(struct ledger *ledger, const struct ledger_verd
 void ledger_writer_note_verdict(struct job *job, const struct ledger_verdict *verdict)
 {
     known_verdict(&job->known, verdict);
+    if (job->streak)
+        streak_verdict(job->streak, verdict);
     jobs_note_last(&job->last, verdict->status, verdict->last_due_ms ? verdict->last_due_ms : verdict->at_ms);
 }
 

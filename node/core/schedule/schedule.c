@@ -19,6 +19,7 @@
 #include "node/core/schedule/launch.h"
 #include "node/core/schedule/misfire.h"
 #include "node/core/schedule/recovery.h"
+#include "node/core/schedule/stall.h"
 #include "node/core/self/self.h"
 #include "proto/sorted.h"
 
@@ -305,6 +306,8 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
 
 void schedule_wake(struct schedule *schedule, struct job *job)
 {
+    if (job->streak && job->row) // what has just ended may be one failure too many
+        stall_follow(schedule, job);
     if (schedule_is_possible(schedule, job)) {
         for (size_t i = 0; !job->stall && i < job->slot_count; i++)
             claim_slot(schedule, job, &job->slots[i]);

@@ -30,6 +30,7 @@ struct queue_entry;
 struct run;
 struct runs;
 struct self;
+struct self_pause_reading;
 
 enum {
     SCHEDULE_AHEAD_MS = 2000,              // a claim is written this long before its due time
@@ -47,6 +48,8 @@ struct schedule {
     struct runs *runs;
     struct strays strays;
     struct dispatch dispatch;
+    struct self_pause_reading *readings; // owned, by query
+    size_t reading_count, reading_capacity;
 };
 
 // May this node start anything of the job now?

@@ -7,6 +7,7 @@
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
+#include "node/core/ledger/streak.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/schedule/admission.h"
 #include "node/core/schedule/misfire.h"
@@ -17,8 +18,9 @@
 bool schedule_is_possible(const struct schedule *schedule, const struct job *job)
 {
     return job->row && job->tenure.role == TENURE_OWNER && !job->is_denied && !job->problem &&
-           schedule_clock_is_settled(schedule, job) && schedule->self->storage != EVENT_STORAGE_FAILED &&
-           schedule->self->slots && jobs_runs_on(schedule->jobs, job, &schedule->self->id) &&
+           (!job->streak || job->streak->is_read) && schedule_clock_is_settled(schedule, job) &&
+           schedule->self->storage != EVENT_STORAGE_FAILED && schedule->self->slots &&
+           jobs_runs_on(schedule->jobs, job, &schedule->self->id) &&
            owner_trusts_clock(schedule->jobs, job, &schedule->self->id) &&
            owner_knows_zone(schedule->jobs, job, &schedule->self->id);
 }

@@ -10,9 +10,12 @@
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
+#include "node/core/job/story.h"
+#include "node/core/ledger/streak.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/schedule/misfire.h"
 #include "node/core/schedule/schedule.h"
+#include "node/core/schedule/self_pause.h"
 #include "node/core/self/self.h"
 #include "proto/arena.h"
 #include "proto/change.h"
@@ -91,12 +94,16 @@ static void judge(const struct schedule *schedule, const struct job *job, struct
 {
     static const char denied[] = "denied: ";
     *ret = (struct standing){0};
+    int64_t failed_ms = self_pause_ms(schedule, job);
     if (job->is_paused) {
         ret->status = LEDGER_SKIPPED;
         explain_pause(schedule, job, ret);
     } else if (job->is_denied) {
         ret->status = LEDGER_DENIED;
         snprintf(ret->reason, sizeof ret->reason, "%s", job->problem + strlen(denied));
+    } else if (failed_ms) {
+        ret->status = LEDGER_SKIPPED;
+        streak_tell(jobs_definition(schedule->jobs, job), failed_ms, ret->reason);
     } else if (job->is_each && schedule->self->drained) {
         ret->status = LEDGER_SKIPPED;
         snprintf(ret->reason, sizeof ret->reason, "drained");
@@ -162,9 +169,10 @@ static void go_on(struct job *job)
 void stall_follow(struct schedule *schedule, struct job *job)
 {
     struct standing standing;
+    self_pause_follow(schedule, job);
     judge(schedule, job, &standing);
     // Perhaps it is paused by one more, or one less.
-    if (job->is_paused && job->stall && job->stall->status == standing.status)
+    if ((job->is_paused || job->streak) && job->stall && job->stall->status == standing.status)
         memcpy(job->stall->reason, standing.reason, sizeof job->stall->reason);
     if (standing.status == (job->stall ? job->stall->status : LEDGER_OPEN))
         return;
@@ -179,6 +187,8 @@ void stall_follow(struct schedule *schedule, struct job *job)
                                       .since_ms = schedule->self->wall_ms,
                                       .write_ms = schedule->self->wall_ms + STALL_FIRST_MS};
     memcpy(job->stall->reason, standing.reason, sizeof job->stall->reason);
+    if (streak_is_told(standing.reason))
+        story_add(schedule->self, job, NULL, "%s", standing.reason);
 }
 
 void stall_hand_over(struct schedule *schedule, struct job *job)

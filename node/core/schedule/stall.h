@@ -1,6 +1,6 @@
 // stall.h - jobs that stand still: what becomes of their due times, and who says so.
 //
-//   skipped   paused; or drained, for a job that each node sees to itself
+//   skipped   paused, also by itself (self_pause.h); or drained, for a job that each node sees to itself
 //   denied    its signer may not let it run any more, or it needs what this build has not
 //   blocked   no node that is here may run it, its time zone cannot be read, or (where each node sees to the
 //             job itself) the clock cannot be believed

@@ -16,6 +16,7 @@
 #include "node/core/schedule/barred.h"
 #include "node/core/schedule/recovery.h"
 #include "node/core/schedule/schedule.h"
+#include "node/core/schedule/stall.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
@@ -221,6 +222,8 @@ void triggers_tick(struct schedule *schedule)
 
 void triggers_take_up(struct schedule *schedule, struct job *job)
 {
+    if (job->streak && job->row) // whether it has paused itself is for its owner to say
+        stall_follow(schedule, job);
     for (size_t i = 0; job->row && i < job->known.count; i++)
         recovery_of_due(schedule, job, &job->known.items[i]);
     coalesce_write_verdicts(schedule->runs, job->name);

@@ -1,0 +1,126 @@
+#include "node/core/schedule/self_pause.h"
+
+#include "crdt/stamp.h"
+#include "crdt/table_job.h"
+#include "node/core/effect.h"
+#include "node/core/event.h"
+#include "node/core/job/jobs.h"
+#include "node/core/ledger/row.h"
+#include "node/core/ledger/streak.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/schedule/schedule.h"
+#include "node/core/schedule/stall.h"
+#include "node/core/self/clock.h"
+#include "node/core/self/outbox.h"
+#include "node/core/self/self.h"
+#include "proto/definition.h"
+#include "proto/sorted.h"
+
+#include <stdio.h>
+
+// Any resume will do, whatever it lifts: its signer wants the job to go on.
+static int64_t spoken_ms(const struct table_job *row)
+{
+    uint64_t stamp = row->active->stamp;
+    for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
+        if (record->kind == TABLE_RECORD_RESUME && record->is_live)
+            stamp = MAX_OF(stamp, record->stamp);
+    return stamp_wall_ms(stamp);
+}
+
+static void read_disk(struct schedule *schedule, struct job *job)
+{
+    const struct effect_query query = {.query = ++schedule->self->last_query,
+                                       .kind = EFFECT_QUERY_RUNS,
+                                       .job = job->name,
+                                       .limit = STREAK_COUNT_MAX};
+    struct self_pause_reading *reading =
+        APPEND(schedule->readings, schedule->reading_count, schedule->reading_capacity);
+    reading->query = job->streak->query = query.query;
+    snprintf(reading->job, sizeof reading->job, "%s", job->name);
+    outbox_query(&schedule->self->outbox, &query);
+}
+
+void self_pause_follow(struct schedule *schedule, struct job *job)
+{
+    if (!job->row || !job->row->active || !job->can_pause_itself) {
+        streak_free(job->streak);
+        job->streak = NULL;
+        return;
+    }
+    if (!job->streak)
+        job->streak = base_alloc(1, sizeof *job->streak);
+    job->streak->since_ms = spoken_ms(job->row);
+    if (job->tenure.role != TENURE_OWNER || !schedule->self->is_ready)
+        return;
+    if (clock_is_sure(schedule->self))
+        streak_correct(job->streak, schedule->self->wall_ms + CLOCK_FAR_MS);
+    if (!job->streak->is_read && !job->streak->query)
+        read_disk(schedule, job);
+}
+
+int64_t self_pause_ms(const struct schedule *schedule, const struct job *job)
+{
+    if (!job->streak || !job->streak->is_read || job->tenure.role != TENURE_OWNER)
+        return 0;
+    return streak_paused_ms(job->streak, jobs_definition(schedule->jobs, job), &job->known);
+}
+
+static int by_query(const void *element, const void *key)
+{
+    uint64_t mine = ((const struct self_pause_reading *)element)->query, wanted = *(const uint64_t *)key;
+    return (mine > wanted) - (mine < wanted);
+}
+
+static bool find_reading(const struct schedule *schedule, uint64_t query, size_t *ret_at)
+{
+    return sorted_find(SORTED(schedule->readings, schedule->reading_count, by_query), &query, ret_at);
+}
+
+// NULL: it was deleted or changed meanwhile.
+static struct job *job_of(const struct schedule *schedule, const struct self_pause_reading *reading)
+{
+    struct job *job = jobs_find(schedule->jobs, reading->job);
+    return job && job->streak && job->streak->query == reading->query ? job : NULL;
+}
+
+// Where each node sees to the job, each counts its own failures.
+static bool counts(const struct schedule *schedule, const struct job *job, const struct event_row *row)
+{
+    const struct ledger_occurrence *of = row_occurrence(row);
+    const struct node_id target = jobs_target(schedule->jobs, job);
+    return of && of->life == job->life && node_id_equal(&of->target, &target) &&
+           (job->is_each ? node_id_equal(&row->signer, &target)
+                         : !fleet_is_expelled(schedule->fleet, &row->signer));
+}
+
+bool self_pause_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
+{
+    size_t at;
+    if (!find_reading(schedule, query, &at))
+        return false;
+    struct job *job = job_of(schedule, &schedule->readings[at]);
+    if (!job || !counts(schedule, job, row))
+        return true;
+    if (row->kind == EVENT_ROW_RESULT)
+        streak_result(job->streak, &row->is.result);
+    if (row->kind == EVENT_ROW_VERDICT)
+        streak_verdict(job->streak, &row->is.verdict);
+    return true;
+}
+
+bool self_pause_rows_done(struct schedule *schedule, uint64_t query)
+{
+    size_t at;
+    if (!find_reading(schedule, query, &at))
+        return false;
+    struct job *job = job_of(schedule, &schedule->readings[at]);
+    SORTED_REMOVE(schedule->readings, schedule->reading_count, at);
+    if (!job)
+        return true;
+    job->streak->query = 0;
+    job->streak->is_read = true;
+    stall_follow(schedule, job);
+    schedule_job(schedule, job);
+    return true;
+}

@@ -1,0 +1,102 @@
+// test_streak.c - failures in a row, and the pause that follows from them: by records in any order.
+#include "node/core/ledger/streak.h"
+#include "tests/unit/support_records.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define AT_MS(number) (1700000000000LL + 1000 * (int64_t)(number))
+
+static const struct node_id anna = {{1}};
+
+static struct ledger_result result_of(size_t number, uint32_t attempt, enum ledger_status status)
+{
+    return (struct ledger_result){.occurrence = {.job = "main/backup", .life = 1, .due_ms = AT_MS(number)},
+                                  .run = {{(uint8_t)number, (uint8_t)attempt}},
+                                  .attempt = attempt,
+                                  .status = status,
+                                  .started_ms = AT_MS(number) + attempt - 1,
+                                  .ended_ms = AT_MS(number) + attempt,
+                                  .count = 1};
+}
+
+// Due times that failed, timed out, were cancelled or ok, one a letter; told twice, from one end or the
+// other.
+static int64_t paused_ms(const char *letters, int64_t since_ms, bool is_backwards)
+{
+    struct definition definition = support_definition("backup");
+    struct streak *streak = base_alloc(1, sizeof *streak);
+    size_t count = strlen(letters);
+    definition.pause_after = 3;
+    streak->since_ms = since_ms;
+    for (size_t i = 0; i < 2 * count; i++) {
+        size_t at = is_backwards ? count - 1 - i % count : i % count;
+        const struct ledger_result result = result_of(
+            at, 1, (enum ledger_status)(LEDGER_CANCELLED + strcspn("ctfo", (char[]){letters[at], 0})));
+        streak_result(streak, &result);
+    }
+    int64_t ms = streak_paused_ms(streak, &definition, &(struct known){0});
+    streak_free(streak);
+    return ms;
+}
+
+static void only_failures_in_a_row_count_in_whatever_order_they_come(void **state)
+{
+    (void)state;
+    for (int is_backwards = 0; is_backwards < 2; is_backwards++) {
+        assert_int_equal(paused_ms("ff", 0, is_backwards), 0);
+        assert_int_equal(paused_ms("ffoff", 0, is_backwards), 0);
+        assert_int_equal(paused_ms("fcf", 0, is_backwards), 0);
+        assert_int_equal(paused_ms("foftcf", 0, is_backwards), AT_MS(5));
+        assert_int_equal(paused_ms("ffff", AT_MS(1), is_backwards), 0);
+        assert_int_equal(paused_ms("fffff", AT_MS(1), is_backwards), AT_MS(4));
+    }
+}
+
+static void a_due_time_has_failed_when_its_last_attempt_has(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("backup");
+    struct streak *streak = base_alloc(1, sizeof *streak);
+    struct known known = {0};
+    definition.pause_after = definition.retry_times = 1;
+    for (uint32_t attempt = 1; attempt <= 2; attempt++) {
+        assert_int_equal(streak_paused_ms(streak, &definition, &known), 0);
+        const struct ledger_result result = result_of(0, attempt, LEDGER_FAILED);
+        known_result(&known, &result, &anna);
+        streak_result(streak, &result);
+    }
+    assert_int_equal(streak_paused_ms(streak, &definition, &known), AT_MS(0) + 1);
+    streak_correct(streak, AT_MS(0));
+    assert_int_equal(streak_paused_ms(streak, &definition, &known), 0);
+    known_deinit(&known);
+    streak_free(streak);
+}
+
+static void its_verdict_pauses_it_until_a_person_speaks_however_late_it_was_written(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("backup");
+    struct streak streak = {0};
+    char reason[STREAK_TEXT_ROOM];
+    definition.pause_after = 3;
+    streak_tell(&definition, AT_MS(5) + 7, reason);
+    streak_verdict(&streak,
+                   &(struct ledger_verdict){.status = LEDGER_SKIPPED, .reason = reason, .at_ms = AT_MS(9)});
+    assert_int_equal(streak_paused_ms(&streak, &definition, &(struct known){0}), AT_MS(5) + 7);
+    streak.since_ms = AT_MS(6);
+    assert_int_equal(streak_paused_ms(&streak, &definition, &(struct known){0}), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_failures_in_a_row_count_in_whatever_order_they_come),
+        cmocka_unit_test(a_due_time_has_failed_when_its_last_attempt_has),
+        cmocka_unit_test(its_verdict_pauses_it_until_a_person_speaks_however_late_it_was_written),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
