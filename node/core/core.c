@@ -198,6 +198,7 @@ static void become_ready(struct core *core)
         return;
     for (size_t i = 0; i < core->early_count; i++)
         run_events_frame(&core->schedule, &core->early[i]);
+    strays_hear_output(&core->schedule);
     free(core->early);
     core->early = NULL;
     core->early_count = core->early_capacity = 0;
@@ -469,7 +470,10 @@ static void step(struct core *core, const struct event *event)
         runner_frame(core, &event->is.frame);
         return;
     case EVENT_OUTPUT:
-        run_events_output(&core->schedule, &event->is.output);
+        if (core->self.is_ready)
+            run_events_output(&core->schedule, &event->is.output);
+        else
+            strays_keep_output(&core->schedule.strays, &event->is.output);
         return;
     case EVENT_CONTROL:
         api_request(&core->api, event->is.control.client, &event->is.control.request);

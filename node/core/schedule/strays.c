@@ -1,6 +1,7 @@
 #include "node/core/schedule/strays.h"
 
 #include "crdt/table.h"
+#include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/story.h"
 #include "node/core/ledger/known.h"
@@ -19,8 +20,38 @@
 
 #include <stdlib.h>
 
+struct strays_output {
+    struct event_output output;
+    struct buffer data;
+};
+
+static void forget_output(struct strays *strays)
+{
+    for (size_t i = 0; i < strays->output_count; i++)
+        buffer_deinit(&strays->outputs[i].data);
+    free(strays->outputs);
+    strays->outputs = NULL;
+    strays->output_count = strays->output_capacity = 0;
+}
+
+void strays_keep_output(struct strays *strays, const struct event_output *output)
+{
+    struct strays_output *kept = APPEND(strays->outputs, strays->output_count, strays->output_capacity);
+    *kept = (struct strays_output){.output = *output};
+    buffer_add(&kept->data, output->data.data, output->data.size);
+    kept->output.data = buffer_view(&kept->data);
+}
+
+void strays_hear_output(struct schedule *schedule)
+{
+    for (size_t i = 0; i < schedule->strays.output_count; i++)
+        run_events_output(schedule, &schedule->strays.outputs[i].output);
+    forget_output(&schedule->strays);
+}
+
 void strays_deinit(struct strays *strays)
 {
+    forget_output(strays);
     free(strays->items);
     *strays = (struct strays){0};
 }

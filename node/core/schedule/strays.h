@@ -15,6 +15,7 @@
 #include <stddef.h>
 
 struct frame;
+struct event_output;
 struct job;
 struct run;
 struct schedule;
@@ -24,9 +25,13 @@ enum {
     STRAYS_WAIT_MS = 60000,                         // after the start of this process
 };
 
+struct strays_output;
+
 struct strays {
     struct frame *items; // owned, in the order they came; without data
     size_t count, capacity;
+    struct strays_output *outputs; // owned
+    size_t output_count, output_capacity;
 };
 
 void strays_deinit(struct strays *strays);
@@ -37,5 +42,10 @@ struct run *strays_adopt(struct schedule *schedule, const struct frame *frame);
 bool strays_keep(struct schedule *schedule, const struct frame *frame);
 // The job has a definition: the runs of it are taken in.
 void strays_follow(struct schedule *schedule, const struct job *job);
+
+// What runs say before this node is ready to adopt them. It is told only once, and nothing leaves a pipe
+// meanwhile, so there is no more of it than the pipes hold.
+void strays_keep_output(struct strays *strays, const struct event_output *output);
+void strays_hear_output(struct schedule *schedule); // they are adopted
 
 #endif
