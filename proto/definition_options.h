@@ -119,6 +119,10 @@ enum definition_preemptible {
           "end it so long after it was due, with all waiting and all attempts", NO_WORDS)                    \
     FIELD(83, COUNT, pause_after, 50, "pause_after", HOW, "pause-after", "N",                                \
           "it pauses itself when so many due times failed in a row, until resume", NO_WORDS)                 \
+    FIELD(84, TEXT, success_pattern, 0, "success_pattern", HOW, "success-pattern", "TEXT",                   \
+          "ok only when a line of its output holds this, whatever the exit code", NO_WORDS)                  \
+    FIELD(85, TEXT, failure_pattern, 0, "failure_pattern", HOW, "failure-pattern", "TEXT",                   \
+          "failed when a line of its output holds this, whatever else it says", NO_WORDS)                    \
     OPTION("env", "K=V", true, "a variable of its environment")                                              \
     FIELD(33, PATH, directory, 0, "directory", WHO, "directory", "PATH",                                     \
           "where it starts (default: the home of the user)", NO_WORDS)                                       \

@@ -51,5 +51,26 @@ class Failing(story.Story):
         self.assertFalse(is_paused())
 
 
+    def test_a_pattern_decides_whatever_the_exit_code(self):
+        self.assertEqual(self.run_job("good", "--success-pattern", "done", "--shell", "echo done >&2; exit 3")["outcome"], "ok")
+        answer = self.run_job("quiet", "--success-pattern", "done", "--", "true", status=fleet.FAILED)
+        self.assertEqual(answer["reason"], "its success pattern is not in its output")
+
+    def test_a_pattern_is_found_in_a_flood_across_two_restarts(self):
+        gate = self.fleet.path("gate")
+        self.node.add("loud", "--every", "30d", "--output-limit", "64K", "--failure-pattern", "ERROR", "--shell",
+                      f"halt() {{ touch {gate}$1; while [ -e {gate}$1 ]; do sleep 0.05; done; }}; "
+                      "seq 99999; printf ERR; halt 1; echo OR; seq 99999; halt 2; seq 99999")
+        self.node.run("run", "loud")
+        for path in (gate + "1", gate + "2"):
+            fleet.wait_until(lambda: os.path.exists(path), 60, "it halts")
+            self.node.kill_network_process()
+            self.node.wait_ready()
+            os.remove(path)
+        fleet.wait_until(lambda: self.node.ended("loud"), 60, "it has ended")
+        self.assertEqual(self.node.ended("loud")[0]["reason"], "its failure pattern is in its output")
+        self.assertNotIn("ERROR", self.node.run("logs", "loud").stdout)
+
+
 if __name__ == "__main__":
     story.main()

@@ -182,6 +182,8 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .retry_jitter_ms = job->retry_jitter_ms,
                                     .total_limit_ms = job->total_limit_ms,
                                     .pause_after = job->pause_after,
+                                    .success_pattern = job->success_pattern,
+                                    .failure_pattern = job->failure_pattern,
                                     .time_limit_ms = job->time_limit_ms,
                                     .grace_ms = job->grace_ms,
                                     .priority = job->priority ? job->priority + 1 : 0,

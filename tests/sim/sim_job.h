@@ -49,6 +49,7 @@ struct sim_job {
     uint64_t retry_jitter_ms;
     uint64_t total_limit_ms;
     uint32_t pause_after;
+    const char *success_pattern, *failure_pattern;
     uint64_t time_limit_ms, grace_ms, output_limit_bytes;
     uint32_t keep_runs; // 0: all
     uint32_t priority;  // 1 to 100; 0: the default

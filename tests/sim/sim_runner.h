@@ -17,13 +17,14 @@ struct sim;
 struct sim_node;
 
 struct sim_work {
-    uint64_t for_ms;    // for=
-    uint64_t spread_ms; // spread=: up to this much longer, at random
-    uint64_t say_bytes; // say=: over its time
-    int32_t exit_code;  // exit=
-    uint32_t fails;     // fails=: so many first attempts end with exit 1
-    bool is_deaf;       // deaf: ignores TERM
-    bool is_deadly;     // deadly: its machine goes off when its time is over
+    uint64_t for_ms;     // for=
+    uint64_t spread_ms;  // spread=: up to this much longer, at random
+    uint64_t say_bytes;  // say=: over its time
+    uint64_t mark_bytes; // mark=: it says MARK after so many of them
+    int32_t exit_code;   // exit=
+    uint32_t fails;      // fails=: so many first attempts end with exit 1
+    bool is_deaf;        // deaf: ignores TERM
+    bool is_deadly;      // deadly: its machine goes off when its time is over
 };
 
 enum { SIM_RUNNER_PARKED_MAX = 16, SIM_RUNNER_ZONES_MAX = 16 };

@@ -33,6 +33,8 @@ static struct sim_work work_of(const struct definition *definition)
             work.spread_ms = (uint64_t)number;
         else if (strncmp(word, "say=", 4) == 0)
             work.say_bytes = (uint64_t)number;
+        else if (strncmp(word, "mark=", 5) == 0)
+            work.mark_bytes = (uint64_t)number;
         else if (strncmp(word, "exit=", 5) == 0)
             work.exit_code = (int32_t)number;
         else if (strncmp(word, "fails=", 6) == 0)
@@ -111,6 +113,9 @@ static void hand_over(struct sim_runner *runner, struct sim_run *run, uint64_t f
     uint64_t bytes = run->said_bytes - from;
     for (size_t i = 0; i < bytes; i++)
         text[i] = (from + i) % 64 == 63 ? '\n' : (uint8_t)('a' + (from + i) % 26);
+    for (uint64_t i = 0, at = run->work.mark_bytes; at && i < strlen("MARK"); i++)
+        if (at + i >= from && at + i < run->said_bytes)
+            text[at + i - from] = (uint8_t) "MARK"[i];
     struct event event = {.kind = EVENT_OUTPUT};
     event.is.output.run = run->id;
     event.is.output.stream = 1;
@@ -353,7 +358,7 @@ void sim_runner_begin(struct sim_runner *runner, const struct frame *frame,
         .grace_ms = definition->grace_ms ? definition->grace_ms : (uint64_t)DEFINITION_GRACE_MS_DEFAULT,
         .time_limit_ms = definition->time_limit_ms ? definition->time_limit_ms
                                                    : (uint64_t)DEFINITION_TIME_LIMIT_MS_DEFAULT,
-        .is_judged = definition->total_limit_ms != 0,
+        .is_judged = definition->total_limit_ms || definition->success_pattern || definition->failure_pattern,
         .pid = ++runner->pid,
         .started_wall_ms = sim_node_wall_ms(runner->node),
         .started_ms = sim->now_ms,

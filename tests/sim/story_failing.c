@@ -257,6 +257,59 @@ static void old_failures_are_read_from_disk_and_reach_the_next_owner(void **stat
     story_end(sim);
 }
 
+static void a_pattern_decides_whatever_the_exit_code(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *exit, *success, *failure, *told;
+        size_t attempts;
+    } cases[] = {{"exit=1", "MARK", NULL, "ok: its success pattern is in", 1},
+                 {"exit=0", "DONE", NULL, "failed: its success pattern is not in", 2},
+                 {"exit=0", "abc", "MARK", "failed: its failure pattern is in", 2},
+                 {"exit=0", NULL, "ERROR", "ok: \n", 1}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct sim *sim = story_begin(16 + i, 1, "2026-09-22 10:00:20");
+        const struct sim_job job = {.name = "flaky",
+                                    .every_ms = HOURS(1),
+                                    .anchor_ms = 60000,
+                                    .retry_times = 1,
+                                    .work = {"for=1000", "say=400", "mark=98", cases[i].exit},
+                                    .success_pattern = cases[i].success,
+                                    .failure_pattern = cases[i].failure};
+        story_define(sim->nodes[0], &job);
+        story_until(sim, "2026-09-22 10:02:00");
+        assert_true(runs_say(sim->nodes[0], cases[i].told));
+        assert_int_equal(story_starts(sim, "flaky"), cases[i].attempts);
+        story_end(sim);
+    }
+}
+
+// It says 32 KiB each second. Half of MARK is the end of the tenth part, far from the head and the tail.
+static void a_pattern_in_what_is_dropped_is_found_whenever_the_process_dies(void **state)
+{
+    (void)state;
+    struct sim_job job = {.name = "flaky",
+                          .every_ms = HOURS(1),
+                          .anchor_ms = 60000,
+                          .output_limit_bytes = 65536,
+                          .work = {"for=20000", "say=655360", "mark=327678"},
+                          .failure_pattern = "MARK"};
+    for (uint64_t after_ms = 8500; after_ms <= 12000; after_ms += 500) {
+        struct sim *sim = story_begin(after_ms, 1, "2026-09-22 10:00:20");
+        job.failure_pattern = "MARK";
+        story_define(sim->nodes[0], &job);
+        story_until(sim, "2026-09-22 10:01:00");
+        sim_run(sim, SECONDS(5));
+        job.failure_pattern = "for the next run";
+        story_define(sim->nodes[0], &job);
+        sim_run(sim, (uint64_t)(story_time("2026-09-22 10:01:00") - sim_wall_ms(sim)) + after_ms);
+        sim_node_kill_network(sim->nodes[0]);
+        story_until(sim, "2026-09-22 10:02:00");
+        assert_true(runs_say(sim->nodes[0], "failed: its failure pattern is in"));
+        story_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -268,6 +321,8 @@ int main(void)
         cmocka_unit_test(failures_are_counted_on_by_the_next_owner_and_every_node_tells_the_pause),
         cmocka_unit_test(a_pause_outlives_weeks_without_power),
         cmocka_unit_test(old_failures_are_read_from_disk_and_reach_the_next_owner),
+        cmocka_unit_test(a_pattern_decides_whatever_the_exit_code),
+        cmocka_unit_test(a_pattern_in_what_is_dropped_is_found_whenever_the_process_dies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

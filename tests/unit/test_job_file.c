@@ -511,6 +511,8 @@ static void what_is_said_of_failures_is_checked_and_exported(void **state)
     survives_the_round(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: 2, jitter: 5s}}"));
     survives_the_round(LINE_3("{every: 5m, run: [x], total_limit: 90s, pause_after: 3}"));
     refused(LINE_3("{every: 5m, run: [x], pause_after: ^0}"), "from 1 to 50");
+    survives_the_round(LINE_3("{every: 5m, run: [x], success_pattern: 'done: *', failure_pattern: '[E] '}"));
+    refused(LINE_3("{every: 5m, run: [x], failure_pattern: \"^a\\nb\"}"), "no line break");
     refused(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: ^fast}}"), "write linear, or a factor");
 }
 

@@ -201,6 +201,25 @@ static void a_run_that_outlives_its_process_goes_on_where_the_disk_ends(void **s
     log_deinit(&log);
 }
 
+static void a_pattern_stays_in_the_pipe_until_its_note_is_durable(void **state)
+{
+    (void)state;
+    struct log log;
+    log_init(&log, &run, "main/backup", LIMIT);
+    log_look_for(&log, LOG_FAILURE, "ERROR");
+    flood(&log, FLOOD);
+    say(&log, 1, "an ERR");
+    log_release(&room->runs, &log, 1);
+    assert_int_equal(log.told[0], FLOOD + strlen("an "));
+    say(&log, 1, "OR\n");
+    assert_true(log_has_seen(&log, LOG_FAILURE));
+    assert_false(log_has_kept(&room->runs, &log));
+    room->self.settled_ticket = log.ticket;
+    log_release(&room->runs, &log, 1);
+    assert_int_equal(log.told[0], FLOOD + strlen("an ERROR\n"));
+    log_deinit(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -211,6 +230,7 @@ int main(void)
         SUPPORT_ROOM_TEST(a_broken_disk_holds_up_no_job),
         SUPPORT_ROOM_TEST(what_is_heard_twice_is_kept_once),
         SUPPORT_ROOM_TEST(a_run_that_outlives_its_process_goes_on_where_the_disk_ends),
+        SUPPORT_ROOM_TEST(a_pattern_stays_in_the_pipe_until_its_note_is_durable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -351,6 +351,15 @@ static const struct job_file_node *find_key(struct job_reading *reading, const s
     return node ? node : job_file_find(reading->context->defaults, key);
 }
 
+static bool check_pattern(struct job_reading *reading, const struct job_file_node *map, const char *key)
+{
+    const struct job_file_node *node = find_key(reading, map, key);
+    return !node || !strchr(node->text, '\n') ||
+           job_reading_refuse(
+               reading, node,
+               "it is looked for in each line, so it can hold no line break; write a part of one line");
+}
+
 // A single value stands for a list of one.
 static bool read_each(struct job_reading *reading, const struct job_file_node *node, job_reading_key *read)
 {
@@ -374,6 +383,8 @@ static bool read_keys(struct job_reading *reading, const struct job_file_node *m
         if ((node = find_key(reading, map, job_plain_get(i)->key)) &&
             !job_plain_read(reading, job_plain_get(i), node))
             return false;
+    if (!check_pattern(reading, map, "success_pattern") || !check_pattern(reading, map, "failure_pattern"))
+        return false;
     reading->value.error->key = NULL;
     return true;
 }

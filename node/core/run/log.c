@@ -4,6 +4,7 @@
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/replication/replication.h"
+#include "node/core/run/pattern.h"
 #include "node/core/run/runs.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
@@ -23,6 +24,12 @@ struct log_part {
     size_t size;
     uint8_t data[LIMIT_LOG_SEGMENT_SIZE_MAX];
 };
+
+// They stand in signed records, and are read back from them.
+static const char *const NOTES[LOG_SIGN_COUNT] = {"its success pattern was seen",
+                                                  "its failure pattern was seen"};
+
+static void write_notes(struct runs *runs, struct log *log);
 
 void log_init(struct log *log, const struct run_id *run, const char *job, uint64_t limit_bytes)
 {
@@ -47,6 +54,19 @@ void log_deinit(struct log *log)
 {
     while (log->first)
         drop_first(log);
+    for (enum log_sign sign = 0; sign < LOG_SIGN_COUNT; sign++)
+        log_look_for(log, sign, NULL);
+}
+
+void log_look_for(struct log *log, enum log_sign sign, const char *text)
+{
+    pattern_free(log->patterns[sign]);
+    log->patterns[sign] = text ? pattern_new(text) : NULL;
+}
+
+bool log_has_seen(const struct log *log, enum log_sign sign)
+{
+    return log->patterns[sign] && log->patterns[sign]->is_seen;
 }
 
 static void query_page(struct runs *runs, struct log *log)
@@ -68,16 +88,25 @@ void log_resume(struct runs *runs, struct log *log, const uint64_t taken[2])
     query_page(runs, log);
 }
 
+static void resume_note(struct log *log, struct bytes text)
+{
+    for (size_t sign = 0; sign < LOG_SIGN_COUNT; sign++)
+        if (log->patterns[sign] && bytes_equal(text, bytes_of_text(NOTES[sign])))
+            log->patterns[sign]->is_seen = log->is_noted[sign] = true;
+}
+
 void log_resume_row(struct log *log, const struct ledger_segment *segment)
 {
     log->index = segment->index + 1;
     log->last = segment->hash;
-    log->written_bytes += segment->data.size;
-    if (segment->stream == 1 || segment->stream == 2) {
-        // A jump is a middle that was dropped, most likely of the stream that goes on behind it.
-        uint64_t jump = segment->offset > log->resumed_bytes ? segment->offset - log->resumed_bytes : 0;
-        log->resumed[segment->stream - 1] += jump + segment->data.size;
+    if (segment->stream != 1 && segment->stream != 2) {
+        resume_note(log, segment->data);
+        return;
     }
+    // A jump is a middle that was dropped, most likely of the stream that goes on behind it.
+    uint64_t jump = segment->offset > log->resumed_bytes ? segment->offset - log->resumed_bytes : 0;
+    log->resumed[segment->stream - 1] += jump + segment->data.size;
+    log->written_bytes += segment->data.size;
     log->resumed_bytes = MAX_OF(log->resumed_bytes, segment->offset + segment->data.size);
 }
 
@@ -125,6 +154,7 @@ void log_resume_done(struct runs *runs, struct log *log, bool more)
     // Out of the pipes and not on disk: it was given up with the process that heard it.
     log->resumed_bytes = MAX_OF(log->resumed_bytes, before);
     drop_resumed(log, skip);
+    write_notes(runs, log);
 }
 
 static uint64_t head_bytes(const struct log *log)
@@ -185,6 +215,27 @@ void log_flush(struct runs *runs, struct log *log)
     memcpy(log->flushed, log->heard, sizeof log->flushed);
 }
 
+// A note takes no room in the output and does not count towards its limit.
+static void write_notes(struct runs *runs, struct log *log)
+{
+    for (enum log_sign sign = 0; !log->query && sign < LOG_SIGN_COUNT; sign++) {
+        if (!log_has_seen(log, sign) || log->is_noted[sign])
+            continue;
+        log_tick(runs, log);
+        struct ledger_segment note = {.run = log->run,
+                                      .index = log->index++,
+                                      .previous = log->last,
+                                      .offset = log->first ? log->first->offset : log->offset,
+                                      .at_ms = runs->self->wall_ms,
+                                      .data = bytes_of_text(NOTES[sign])};
+        note.hash = log->last = ledger_segment_hash(&note);
+        write_record(runs, log, &note, 1);
+        answer_log_grew(runs->answers, &note, 1);
+        log->is_noted[sign] = true;
+        log->note_ticket = log->ticket;
+    }
+}
+
 static struct log_part *part_for(struct runs *runs, struct log *log, uint8_t stream)
 {
     struct log_part *part = log->final;
@@ -232,6 +283,10 @@ void log_add(struct runs *runs, struct log *log, const struct event_output *outp
         while (log->first != log->final && log->written_bytes + log->waiting_bytes > log->limit_bytes)
             drop_first(log);
     }
+    for (size_t sign = 0; output->data.size && sign < LOG_SIGN_COUNT; sign++)
+        if (log->patterns[sign])
+            pattern_hear(log->patterns[sign], output->stream, output->position, output->data);
+    write_notes(runs, log);
 }
 
 bool log_is_waiting(const struct log *log)
@@ -245,6 +300,18 @@ void log_tick(struct runs *runs, struct log *log)
         log_flush(runs, log);
 }
 
+// Up to where a stream may leave its pipe, as far as patterns go.
+static uint64_t searched(const struct runs *runs, const struct log *log, uint8_t stream)
+{
+    uint64_t until = UINT64_MAX;
+    if (log->note_ticket > runs->self->settled_ticket && runs->self->storage != EVENT_STORAGE_FAILED)
+        return 0;
+    for (size_t sign = 0; sign < LOG_SIGN_COUNT; sign++)
+        if (log->patterns[sign])
+            until = MIN_OF(until, pattern_needs_from(log->patterns[sign], stream));
+    return until;
+}
+
 static uint64_t count_kept(const struct runs *runs, const struct log *log, uint64_t kept[2])
 {
     bool waits_in_memory = !fits(log) && log->written_bytes >= head_bytes(log);
@@ -256,7 +323,8 @@ static uint64_t count_kept(const struct runs *runs, const struct log *log, uint6
     else if (is_known && log->ticket <= runs->self->settled_ticket)
         until = log->flushed;
     for (size_t i = 0; i < COUNT_OF(log->told); i++) {
-        kept[i] = MAX_OF(until[i], log->told[i]);
+        uint64_t safe = MIN_OF(until[i], searched(runs, log, (uint8_t)(i + 1)));
+        kept[i] = MAX_OF(safe, log->told[i]);
         count += kept[i] - log->told[i];
     }
     return count;

@@ -8,6 +8,10 @@
 // What goes to disk stays in the pipes of the run until it is durable (FRAME_KEPT), so a new network process
 // loses nothing and doubles nothing. What waits for the end in memory leaves them at once, for the job must
 // go on; if this process dies then, that part of the middle or tail is counted as dropped.
+//
+// Patterns are looked for in all of it, dropped or not. That one was seen is written as a note in the chain,
+// and nothing leaves the pipes until that is durable; bytes that may be the beginning of one stay there too.
+// So a new process finds what the one before it had found, or was about to.
 #ifndef NODE_CORE_RUN_LOG_H
 #define NODE_CORE_RUN_LOG_H
 
@@ -17,6 +21,7 @@
 struct event_output;
 struct ledger_segment;
 struct log_part;
+struct pattern;
 struct runs;
 
 enum {
@@ -24,6 +29,8 @@ enum {
     LOG_PAGE_COUNT = 64,          // segments read at once to resume a log
     LOG_RECORD_SEGMENT_COUNT = 3, // segments signed together: fits LIMIT_RECORD_SIZE_MAX
 };
+
+enum log_sign { LOG_SUCCESS, LOG_FAILURE, LOG_SIGN_COUNT };
 
 struct log {
     struct run_id run;
@@ -41,13 +48,19 @@ struct log {
     uint64_t heard[2];              // positions in stdout and stderr: what was given to log_add
     uint64_t flushed[2];            // what is on disk once `ticket` is settled
     uint64_t ticket;
-    uint64_t told[2];    // what the runner was told to take out of the pipes
-    uint64_t resumed[2]; // what an earlier process wrote
+    uint64_t told[2];                         // what the runner was told to take out of the pipes
+    uint64_t resumed[2];                      // what an earlier process wrote
+    struct pattern *patterns[LOG_SIGN_COUNT]; // owned; NULL: none
+    bool is_noted[LOG_SIGN_COUNT];            // it was seen, and that is written
+    uint64_t note_ticket;
 };
 
 // Keeps at most limit_bytes on disk; 0: LIMIT_OUTPUT_SIZE_DEFAULT.
 void log_init(struct log *log, const struct run_id *run, const char *job, uint64_t limit_bytes);
 void log_deinit(struct log *log);
+// Before it has said anything. NULL: nothing is a sign of that.
+void log_look_for(struct log *log, enum log_sign sign, const char *text);
+bool log_has_seen(const struct log *log, enum log_sign sign);
 
 // The run was found running: what it says goes on behind what an earlier process wrote, which is read
 // from the disk first. Until then nothing is written and offsets count from the adoption. taken: how much of

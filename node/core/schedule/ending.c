@@ -1,15 +1,41 @@
 #include "node/core/schedule/ending.h"
 
+#include "crdt/table.h"
+#include "crdt/table_record.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time.h"
 #include "node/core/run/runs.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/self.h"
+#include "proto/arena.h"
 #include "proto/definition.h"
 #include "proto/frame.h"
 
 #include <stdio.h>
 #include <string.h>
+
+static void look_for(struct run *run, const struct definition *definition)
+{
+    log_look_for(&run->log, LOG_SUCCESS, definition ? definition->success_pattern : NULL);
+    log_look_for(&run->log, LOG_FAILURE, definition ? definition->failure_pattern : NULL);
+}
+
+// Those it was started with, also when the job was edited since: what it has said is not heard again.
+static void take_patterns(const struct schedule *schedule, const struct job *job, struct run *run)
+{
+    if (hash_equal(&run->start.definition, &job->definition_id)) {
+        look_for(run, jobs_definition(schedule->jobs, job));
+        return;
+    }
+    const struct table_record *record =
+        table_find_record(&schedule->self->table, &(struct record_id){run->start.definition});
+    struct arena arena = {0};
+    struct definition definition = {0};
+    if (record && record->kind == TABLE_RECORD_DEFINITION)
+        table_record_definition(record, &arena, &definition);
+    look_for(run, &definition);
+    arena_deinit(&arena);
+}
 
 void ending_prepare(struct schedule *schedule, struct run *run)
 {
@@ -18,6 +44,8 @@ void ending_prepare(struct schedule *schedule, struct run *run)
         return;
     int64_t limit_ms = start_time_limit_ms(schedule->jobs, job, &run->key);
     run->limit_ms = limit_ms == INT64_MAX ? 0 : limit_ms;
+    if (!run->log.offset)
+        take_patterns(schedule, job, run);
 }
 
 bool ending_is_of_limit(const char *reason)
@@ -40,6 +68,17 @@ static void judge_as(struct run *run, enum ledger_status status, const char *rea
     snprintf(run->ended.reason, sizeof run->ended.reason, "%s", reason);
 }
 
+static void judge_output(struct run *run)
+{
+    bool is_ok = run->ended.status == LEDGER_OK;
+    if (log_has_seen(&run->log, LOG_FAILURE))
+        judge_as(run, LEDGER_FAILED, "its failure pattern is in its output");
+    else if (log_has_seen(&run->log, LOG_SUCCESS) && !is_ok)
+        judge_as(run, LEDGER_OK, "its success pattern is in its output");
+    else if (run->log.patterns[LOG_SUCCESS] && !log_has_seen(&run->log, LOG_SUCCESS) && is_ok)
+        judge_as(run, LEDGER_FAILED, "its success pattern is not in its output");
+}
+
 void ending_judge(struct run *run)
 {
     const struct frame *ended = &run->ended;
@@ -48,4 +87,6 @@ void ending_judge(struct run *run)
         return;
     if (run->limit_ms && ended->ended_ms >= run->limit_ms)
         judge_as(run, LEDGER_TIMEOUT, "it still ran when its total limit had passed");
+    else if (ended->status >= LEDGER_FAILED && !ended->signal && ended->exit_code >= 0)
+        judge_output(run);
 }

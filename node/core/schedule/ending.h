@@ -3,6 +3,9 @@
 // The runner knows one attempt and its exit code. The total limit spans waiting and all attempts
 // (job/start_time.h): a run that lives at its end is told to go as if cancelled, and is a timeout however it
 // exits. That follows from when it ended, so a new network process says the same.
+//
+// A run that exits by itself is judged by its output (run/log.h): with the failure pattern in it, it has
+// failed; else the success pattern, where there is one, decides in place of the exit code.
 #ifndef NODE_CORE_SCHEDULE_ENDING_H
 #define NODE_CORE_SCHEDULE_ENDING_H
 
