@@ -11,15 +11,15 @@ IDLE_SECONDS = 60
 REST_SECONDS = 22  # an agent gives memory back 5 s, and again 20 s, after the last thing it wrote
 
 
-def write_files(agents, count, first_command="true"):
-    """Jobs that are not due while they are measured. Returns the paths."""
+def write_files(agents, count, first_command="true", keys="every: 3000d"):
+    """Jobs that by default are not due while they are measured. Returns the paths."""
     paths = []
     for first in range(0, count, FILE_JOB_COUNT):
         paths.append(agents.path(f"jobs-{first}.yaml"))
         with open(paths[-1], "w", encoding="ascii") as file:
             file.write("katydid: 1\njobs:\n")
             for number in range(first, min(count, first + FILE_JOB_COUNT)):
-                file.write(f"  job-{number}: {{every: 3000d, run: [{'true' if number else first_command}]}}\n")
+                file.write(f"  job-{number}: {{{keys}, run: [{'true' if number else first_command}]}}\n")
     return paths
 
 
@@ -71,6 +71,33 @@ def measure(table, rounds):
     for _ in range(rounds):
         measure_table(table, 10000, ("<= 0.8 s", "<= 0.1 s", "<= 0.2 s", "<= 0.3 s", ""))
     measure_table(table, 100000, ("<= 6 s", "", "", "", "<= 600 B"))
+
+
+def measure_waiting(table, count):
+    """So many runs wait on one of two nodes, behind one that takes its only slot."""
+    agents = fleet.Fleet("waiting")
+    try:
+        node = agents.node("one")
+        node.init()
+        node.start("--slots", "1")
+        other = agents.join("two", node)
+        node.add("hog", "--every", "3000d", "--node", "one", "--", "sleep", "3000")
+        node.run("run", "hog")
+        due_s = time.time() + 5 + count / 4000
+        due = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(due_s))
+        node.run("apply", *write_files(agents, count, keys=f"at: {due}, node: one"), *fleet.USER)
+        time.sleep(max(0, due_s - 3 - time.time()))  # they are not claimed yet
+        before_mb = memory_of([node.network_process()])[1]
+        doubts, until_s = 0, due_s + REST_SECONDS
+        while time.time() < until_s:
+            doubts += control.count(other, "members_alive") != 2
+            time.sleep(0.1)
+        assert control.count(node, "queued") == count
+        added_mb = memory_of([node.network_process()])[1] - before_mb
+        table.add(f"{count:,} waiting runs: memory of one, with its claim", added_mb * 2 ** 20 / count, None, "B", "<= 400 B")
+        table.add(f"{count:,} waiting runs: looks at which their node was suspected", doubts, None, "", "0")
+    finally:
+        agents.close()
 
 
 def running_seconds_of(pid):

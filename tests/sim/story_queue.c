@@ -41,6 +41,10 @@ static void note(const struct control_reply *reply, void *context)
     struct told *told = context;
     if (reply->kind == CONTROL_REPLY_QUEUE) {
         snprintf(told->discipline, sizeof told->discipline, "%s", reply->is.queue.discipline);
+    } else if (reply->kind == CONTROL_REPLY_STATUS) {
+        for (size_t i = 0; i < reply->is.status.problem_count; i++)
+            if (strstr(reply->is.status.problems[i], "turn here"))
+                snprintf(told->text, sizeof told->text, "%s", reply->is.status.problems[i]);
     } else if (reply->kind == CONTROL_REPLY_TURN && !told->count++) {
         told->turn = reply->is.turn;
         snprintf(told->text, sizeof told->text, "%s", reply->is.turn.behind);
@@ -214,8 +218,26 @@ static void who_waits_beyond_its_limit_is_missed_and_who_has_none_runs_hours_lat
     const struct told told = ask(sim->nodes[0], CONTROL_RUNS, "main/eager");
     assert_int_equal(told.run.status, LEDGER_MISSED);
     assert_string_equal(told.text, "wait limit: waited 5m for its turn");
-    sim_run(sim, HOURS(2));
+    assert_string_equal(ask(sim->nodes[0], CONTROL_STATUS, "").text, "");
+    sim_run(sim, HOURS(1));
+    assert_non_null(strstr(ask(sim->nodes[0], CONTROL_STATUS, "").text, "job patient has waited"));
+    sim_run(sim, HOURS(1));
     story_all(sim->nodes[0], "patient", LEDGER_OK);
+    story_end(sim);
+}
+
+static void an_order_waits_no_longer_than_it_said(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1, NULL);
+    define(sim, 1, (struct sim_job){.name = "hog", .work = {"for=3600000"}});
+    define(sim, 86400, (struct sim_job){.name = "wanted"});
+    sim_run(sim, SECONDS(5));
+    story_run_now(sim->nodes[0], "wanted");
+    sim_run(sim, HOURS(2));
+    assert_int_equal(story_starts(sim, "wanted"), 0);
+    assert_string_equal(ask(sim->nodes[0], CONTROL_RUNS, "main/wanted").text,
+                        "its turn did not come within the time of the order");
     story_end(sim);
 }
 
@@ -381,6 +403,7 @@ int main(void)
         cmocka_unit_test(a_frozen_run_dies_with_its_runner_and_is_repeated),
         cmocka_unit_test(shorter_runs_keep_nothing_frozen_for_ever),
         cmocka_unit_test(who_waits_beyond_its_limit_is_missed_and_who_has_none_runs_hours_late),
+        cmocka_unit_test(an_order_waits_no_longer_than_it_said),
         cmocka_unit_test(what_waits_can_be_paused_cancelled_and_deleted),
         cmocka_unit_test(an_edit_of_its_priority_counts_for_what_waits),
         cmocka_unit_test(an_edit_costs_what_waits_nothing),

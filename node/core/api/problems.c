@@ -28,6 +28,7 @@
 
 enum {
     PROBLEMS_TERM_MS = 3 * 24 * 3600 * 1000, // a term that ends so soon is said
+    PROBLEMS_WAIT_MS = 3600 * 1000,          // and a run that has had no turn for so long
 };
 
 struct found {
@@ -322,9 +323,21 @@ static void find_own(const struct api *api, struct found *found)
                     "any of them is now with `katydid rejoin ADDRESS`");
 }
 
+// Runs that never end, as servers, may have taken all slots.
+static void find_waiting(const struct api *api, struct found *found)
+{
+    const struct queue_entry *first = queue_find_after(&api->jobs->queue, NULL);
+    if (first && first->state == QUEUE_WAITING && api->self->now_ms - first->since_ms >= PROBLEMS_WAIT_MS)
+        add_problem(found,
+                    "job %s has waited for its turn here for more than an hour; `katydid queue` shows behind "
+                    "whom, `agent --slots` gives more room",
+                    name_short_job(((const struct job *)first->owner)->name));
+}
+
 static void find_all(const struct api *api, uint64_t asked_ms, struct found *found)
 {
     find_own(api, found);
+    find_waiting(api, found);
     find_dead(api, found);
     find_unfit(api, found);
     find_silent(api, found);

@@ -50,6 +50,7 @@ struct run {
     uint64_t sent_ms; // monotonic: when START went out
     bool output_ended;
     bool is_cancelled;
+    bool is_frozen;        // as the runner was told last (schedule/dispatch.h)
     bool was_held;         // by a condition of its job, at an earlier START (schedule/condition.h)
     int64_t ready_ms;      // wall: when it could first have started
     int64_t limit_ms;      // wall: it is ended then (schedule/ending.h); 0: never

@@ -2,6 +2,7 @@
 
 #include "node/core/calendar/duration.h"
 #include "node/core/job/jobs.h"
+#include "node/core/ledger/occurrence.h"
 #include "node/core/run/coalesce.h"
 #include "node/core/run/runs.h"
 #include "node/core/schedule/condition.h"
@@ -46,6 +47,21 @@ void admission_adopt(struct schedule *schedule, struct job *job, struct run *run
                 schedule->self->now_ms);
 }
 
+// Whoever ordered a run has said until when it is of use. INT64_MAX: it is no such run.
+static int64_t ordered_until_ms(const struct schedule *schedule, const struct jobs_pending *pending)
+{
+    bool is_ordered = pending->entry && pending->key.trigger == OCCURRENCE_ORDER && pending->attempt == 1 &&
+                      !pending->is_held;
+    const struct table_order *row =
+        is_ordered ? table_find_order(&schedule->self->table, &(struct record_id){pending->key.cause}) : NULL;
+    // One that was in time for a run of its job to end has a moment for its turn.
+    return row ? MAX_OF(
+                     row->order.not_after_ms,
+                     schedule->self->wall_ms + JOBS_QUEUED_MS -
+                         (int64_t)queue_entry_spent_ms(pending->entry, QUEUE_WAITING, schedule->self->now_ms))
+               : INT64_MAX;
+}
+
 // Past due times that an order made anew wait for each other, for days if need be.
 int64_t admission_limit_ms(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending)
@@ -58,7 +74,7 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
     if (pending->is_held)
         return MAX_OF(pending->ready_ms + limit_ms, pending->start_ms + CONDITION_LATE_MS);
     if (!known_is_backfill(&pending->key))
-        return pending->start_ms + limit_ms;
+        return MIN_OF(pending->start_ms + limit_ms, ordered_until_ms(schedule, pending));
     if (!pending->entry)
         return INT64_MAX;
     return schedule->self->wall_ms + limit_ms -
@@ -74,6 +90,8 @@ void admission_give_up(struct schedule *schedule, struct job *job, const struct 
     duration_print(limit_ms ? limit_ms : (uint64_t)DEFINITION_WAIT_LIMIT_MS_MAX, limit);
     snprintf(reason, sizeof reason, "wait limit: waited %s for %s", limit,
              pending->entry ? "its turn" : before);
+    if (schedule->self->wall_ms > ordered_until_ms(schedule, pending))
+        snprintf(reason, sizeof reason, "its turn did not come within the time of the order");
     schedule_close(schedule, job, &pending->key, LEDGER_MISSED, reason);
 }
 

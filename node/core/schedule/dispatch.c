@@ -58,15 +58,42 @@ static void start(struct schedule *schedule, struct queue_entry *entry)
         run->behind = schedule->runs->left;
 }
 
-static void carry_out(struct schedule *schedule, enum queue_move move, struct queue_entry *entry)
+// The runner is told what the moves come to. When slices end together, all but one of those that give way
+// have their next turn in the same instant.
+static void tell_runner(struct runs *runs, bool of_frozen)
 {
-    if (move == QUEUE_START) {
-        start(schedule, entry);
-        return;
+    for (size_t i = 0; i < runs->count; i++) {
+        struct run *run = runs->items[i];
+        if ((run->entry->state == QUEUE_FROZEN) != of_frozen || run->is_frozen == of_frozen)
+            continue;
+        run->is_frozen = of_frozen;
+        runs_signal(runs, run, of_frozen ? FRAME_STOP : FRAME_CONTINUE);
     }
-    runs_signal(schedule->runs, entry->owner, move == QUEUE_FREEZE ? FRAME_STOP : FRAME_CONTINUE);
-    if (move == QUEUE_FREEZE)
-        schedule->runs->left = runs_name_of(entry->owner);
+}
+
+// False: there are more to be made.
+static bool make_moves(struct schedule *schedule)
+{
+    bool has_frozen = false, has_thawed = false;
+    struct queue_entry *entry;
+    int count = 0;
+    for (enum queue_move move; count < DISPATCH_STEP_COUNT &&
+                               (move = queue_next(&schedule->jobs->queue, schedule->self->now_ms, &entry));
+         count++) {
+        if (move == QUEUE_START && has_frozen) // room first
+            tell_runner(schedule->runs, true);
+        if (move == QUEUE_START)
+            start(schedule, entry);
+        if (move == QUEUE_FREEZE)
+            schedule->runs->left = runs_name_of(entry->owner);
+        has_frozen = move == QUEUE_FREEZE || (has_frozen && move != QUEUE_START);
+        has_thawed |= move == QUEUE_THAW;
+    }
+    if (has_frozen)
+        tell_runner(schedule->runs, true);
+    if (has_thawed)
+        tell_runner(schedule->runs, false);
+    return count < DISPATCH_STEP_COUNT;
 }
 
 // The first prediction for each is kept, to be held against what happened.
@@ -94,16 +121,9 @@ static void predict(struct schedule *schedule)
 
 void dispatch_run(struct schedule *schedule)
 {
-    struct queue_entry *entry;
     follow_setting(schedule);
-    for (int i = 0; i < DISPATCH_STEP_COUNT; i++) {
-        enum queue_move move = queue_next(&schedule->jobs->queue, schedule->self->now_ms, &entry);
-        if (move == QUEUE_NONE) {
-            predict(schedule);
-            return;
-        }
-        carry_out(schedule, move, entry);
-    }
+    if (make_moves(schedule))
+        predict(schedule);
 }
 
 // Under srtf shorter runs could keep a long one frozen for ever, with all that it holds.

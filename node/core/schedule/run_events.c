@@ -241,7 +241,7 @@ static void started(struct schedule *schedule, struct run *run, const struct fra
         return;
     run->state = RUN_RUNNING;
     run->started_ms = frame->started_ms;
-    if (run->entry->state == QUEUE_FROZEN) // the runner may not have known the run when it was told
+    if (run->is_frozen) // the runner may not have known the run when it was told
         runs_signal(schedule->runs, run, FRAME_STOP);
 }
 
@@ -345,7 +345,7 @@ static void start_again(struct schedule *schedule, struct run *run, const struct
     }
     if (!reason) {
         run->start.definition = job->definition_id;
-        if (run->entry->state != QUEUE_FROZEN) // a runner cannot freeze what it has not started
+        if (!run->is_frozen) // a runner cannot freeze what it has not started
             launch_again(schedule, run);
         return;
     }

@@ -176,8 +176,8 @@ void schedule_expire(struct schedule *schedule, struct job *job)
         struct jobs_pending pending = job->pending[i];
         if (is_too_late(schedule, job, &pending)) {
             close_late(schedule, job, &pending);
-        } else if (schedule->self->wall_ms > admission_limit_ms(schedule, job, &pending) &&
-                   !schedule_is_possible(schedule, job)) {
+        } else if (!pending.entry && !schedule_is_possible(schedule, job) &&
+                   schedule->self->wall_ms > admission_limit_ms(schedule, job, &pending)) {
             admission_give_up(schedule, job, &pending);
         } else {
             job->pending[kept++] = pending;
