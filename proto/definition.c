@@ -181,6 +181,8 @@ static void definition_check(struct codec *codec, void *out)
 #define WORD(number, member, most)                  SPAN(number, member, most)
 #define COUNT(number, member, most)                 SPAN(number, member, most)
 #define LEVEL(number, member, most)                 SPAN(number, member, (most) + 1)
+#define MILLI(number, member, most)                 SPAN(number, member, most)
+#define LIST(number, member, most)                  TEXT(number, member, most)
 #define OPTION_ROW(number, kind, member, most, ...) kind(number, member, most)
 
 static const struct codec_field FIELDS[] = {

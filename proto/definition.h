@@ -103,6 +103,8 @@ struct definition_blackout {
 #define DEFINITION_SIZE_MEMBER(member)               uint64_t member;
 #define DEFINITION_COUNT_MEMBER(member)              uint32_t member;
 #define DEFINITION_LEVEL_MEMBER(member)              uint32_t member;
+#define DEFINITION_MILLI_MEMBER(member)              uint32_t member;
+#define DEFINITION_LIST_MEMBER(member)               const char *member;
 #define DEFINITION_NAME_MEMBER(member)               char member[NAME_ROOM];
 #define DEFINITION_TEXT_MEMBER(member)               const char *member;
 #define DEFINITION_PATH_MEMBER(member)               const char *member;

@@ -9,8 +9,9 @@
 //   FIELD(number, kind, member, most, key, place, option, argument, help, words)
 //   number   as in definition.proto
 //   kind     SPAN (ms), SIZE (bytes), NAME, TEXT, PATH (a text from / on), WORD (enum definition_<member>),
-//            COUNT (1 and more), LEVEL (0 and more; the member holds one more, so that 0 is the default)
-//   most     of a span, size, count or level; of a word the last enumerator
+//            COUNT (1 and more), LEVEL (0 and more; the member holds one more, so that 0 is the default),
+//            MILLI (0.01 and more, held in thousandths), LIST (a text for proto/number_list.h)
+//   most     of a span, size, count or level, or in a list; of a word the last enumerator
 //   place    where it is printed: FIRST, WHEN, WHO, HOW
 //   words    in the order in which they are offered; the one for 0 is the default, and not printed
 #ifndef PROTO_DEFINITION_OPTIONS_H
@@ -27,6 +28,7 @@ enum definition_busy {
     DEFINITION_BUSY_SKIP,
 };
 enum definition_on_lost { DEFINITION_ON_LOST_RERUN, DEFINITION_ON_LOST_REPORT };
+enum definition_ionice { DEFINITION_IONICE_NORMAL, DEFINITION_IONICE_LOW, DEFINITION_IONICE_IDLE };
 enum definition_preemptible {
     DEFINITION_PREEMPTIBLE_DEFAULT, // as the discipline of the queue has it
     DEFINITION_PREEMPTIBLE_YES,
@@ -87,6 +89,21 @@ enum definition_preemptible {
           "from the polite signal to the last one (default 10s)", NO_WORDS)                                  \
     FIELD(38, SIZE, output_limit_bytes, 256 * 1024 * 1024, "output_limit", HOW, "output-limit", "SIZE",      \
           "how much output is kept (default 1M)", NO_WORDS)                                                  \
+    FIELD(70, SIZE, memory_limit_bytes, UINT64_C(1) << 44, "memory_limit", HOW, "memory-limit", "SIZE",      \
+          "the most memory a run gets", NO_WORDS)                                                            \
+    FIELD(71, MILLI, cpu_limit_milli, 1024000, "cpu_limit", HOW, "cpu-limit", "CORES",                       \
+          "slow a run down to so many cores, like 0.5", NO_WORDS)                                            \
+    FIELD(72, COUNT, process_limit, 1000000, "process_limit", HOW, "process-limit", "N",                     \
+          "the most processes and threads a run has at once", NO_WORDS)                                      \
+    FIELD(73, COUNT, nice, 19, "nice", HOW, "nice", "1-19",                                                  \
+          "the higher, the more it leaves the processor to others", NO_WORDS)                                \
+    FIELD(74, WORD, ionice, DEFINITION_IONICE_IDLE, "ionice", HOW, "ionice", "normal|low|idle",              \
+          "how far it leaves the disk to others (default normal)", {"normal", DEFINITION_IONICE_NORMAL},     \
+          {"low", DEFINITION_IONICE_LOW}, {"idle", DEFINITION_IONICE_IDLE})                                  \
+    FIELD(75, LIST, cpus, 1023, "cpus", HOW, "cpus", "LIST", "only on these processors, like 0-1,3",         \
+          NO_WORDS)                                                                                          \
+    FIELD(76, LIST, success_codes, 255, "success_codes", HOW, "success-codes", "LIST",                       \
+          "exit codes that count as ok, like 0,3 (default 0)", NO_WORDS)                                     \
     OPTION("catch-up", "none|last|all[:DUR]", false,                                                         \
            "missed due times that run late, and how late (default last)")                                    \
     OPTION("catch-up-spread", "DUR", false, "what runs late starts within so long, not all at once")         \

@@ -6,8 +6,12 @@
 #include "node/cli/job/yaml_writer.h"
 #include "node/cli/output/print.h"
 #include "node/core/calendar/duration.h"
+#include "proto/number_list.h"
 
-enum { WORD_COUNT_MAX = 8 };
+enum {
+    WORD_COUNT_MAX = 8,
+    MILLI_MIN = 10,
+};
 
 #define OPTION(...)
 #define NO_WORDS                                                                                             \
@@ -72,6 +76,36 @@ static bool read_number(struct job_reading *reading, const struct job_plain *pla
                                              (unsigned)plain->most);
 }
 
+static bool read_milli(struct job_reading *reading, const struct job_plain *plain,
+                       const struct job_file_node *node, uint32_t *ret_milli)
+{
+    const char *text;
+    uint64_t milli = 0;
+    if (!job_value_text(&reading->value, node, LIMIT_TEXT_SIZE_MAX, &text))
+        return false;
+    for (; *text >= '0' && *text <= '9' && milli <= plain->most; text++)
+        milli = milli * 10 + (uint64_t)(*text - '0') * 1000;
+    if (*text == '.' && text[1])
+        for (unsigned worth = 100; *++text >= '0' && *text <= '9' && worth; worth /= 10)
+            milli += (uint64_t)(*text - '0') * worth;
+    if (*text || milli < MILLI_MIN || milli > plain->most)
+        return job_reading_refuse(reading, node, "`%.40s`: a number from 0.01 to %u belongs here, like 0.5",
+                                  node->text, (unsigned)(plain->most / 1000));
+    *ret_milli = (uint32_t)milli;
+    return true;
+}
+
+static bool read_list(struct job_reading *reading, const struct job_plain *plain,
+                      const struct job_file_node *node, const char **ret_text)
+{
+    struct number_list list;
+    if (!job_value_text(&reading->value, node, LIMIT_TEXT_SIZE_MAX, ret_text))
+        return false;
+    return number_list_parse(*ret_text, (unsigned)plain->most, &list) ||
+           job_reading_refuse(reading, node, "`%.40s`: numbers from 0 to %u belong here, like 0-1,3",
+                              node->text, (unsigned)plain->most);
+}
+
 bool job_plain_read(struct job_reading *reading, const struct job_plain *plain,
                     const struct job_file_node *node)
 {
@@ -92,6 +126,10 @@ bool job_plain_read(struct job_reading *reading, const struct job_plain *plain,
     case JOB_PLAIN_COUNT:
     case JOB_PLAIN_LEVEL:
         return read_number(reading, plain, node, out);
+    case JOB_PLAIN_MILLI:
+        return read_milli(reading, plain, node, out);
+    case JOB_PLAIN_LIST:
+        return read_list(reading, plain, node, out);
     }
     return false;
 }
@@ -115,6 +153,16 @@ static void print_number(struct buffer *out, const struct job_plain *plain, cons
     print_append(out, "%u\n", (unsigned)number - (plain->kind == JOB_PLAIN_LEVEL));
 }
 
+static void print_milli(struct buffer *out, const struct job_plain *plain, const void *in)
+{
+    uint32_t milli;
+    memcpy(&milli, in, sizeof milli);
+    if (!milli)
+        return;
+    yaml_writer_key(out, plain->key);
+    print_append(out, "%.7g\n", milli / 1000.0);
+}
+
 static void print_one(struct buffer *out, const struct job_plain *plain, const void *in)
 {
     const char *text;
@@ -130,6 +178,7 @@ static void print_one(struct buffer *out, const struct job_plain *plain, const v
         break;
     case JOB_PLAIN_TEXT:
     case JOB_PLAIN_PATH:
+    case JOB_PLAIN_LIST:
         memcpy(&text, in, sizeof text);
         yaml_writer_text(out, plain->key, text);
         break;
@@ -142,6 +191,9 @@ static void print_one(struct buffer *out, const struct job_plain *plain, const v
     case JOB_PLAIN_COUNT:
     case JOB_PLAIN_LEVEL:
         print_number(out, plain, in);
+        break;
+    case JOB_PLAIN_MILLI:
+        print_milli(out, plain, in);
         break;
     }
 }

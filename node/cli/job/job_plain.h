@@ -14,6 +14,8 @@ enum job_plain_kind { // as proto/definition_options.h says
     JOB_PLAIN_WORD,
     JOB_PLAIN_COUNT,
     JOB_PLAIN_LEVEL,
+    JOB_PLAIN_MILLI,
+    JOB_PLAIN_LIST,
 };
 
 enum job_plain_place { // where it stands when a job is printed
