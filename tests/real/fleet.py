@@ -27,6 +27,7 @@ PAUSE_MAX_S = 0.02 if os.environ.get("KATYDID_FULL") == "1" else 0.4  # there, w
 USER = ["--user", "root"] if os.geteuid() == 0 else []
 
 DONE, FAILED, USAGE, NO_AGENT, NOT_FOUND, PARTIAL = range(6)
+WARDEN = "katydid-warden"  # the third process of an agent that froze or limited a run
 
 
 def count(small, full):
@@ -170,9 +171,12 @@ class Node:
         """Its id, or None while it is being restarted."""
         own = os.path.realpath(BINARY)
         for pid in processes.children_of(self.runner):
-            if processes.executable_of(pid) == own and processes.is_running(pid):
+            if processes.executable_of(pid) == own and processes.is_running(pid) and processes.name_of(pid) != WARDEN:
                 return pid
         return None
+
+    def find_warden(self):
+        return next((pid for pid in processes.children_of(self.runner) if processes.name_of(pid) == WARDEN), None)
 
     def network_process(self):
         return wait_until(self.find_network_process, 30, f"{self.name} has a network process")

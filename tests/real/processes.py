@@ -67,6 +67,14 @@ def command_of(pid):
         return []
 
 
+def name_of(pid):
+    try:
+        with open(f"/proc/{pid}/comm", encoding="utf-8", errors="replace") as file:
+            return file.read().strip()
+    except OSError:
+        return ""
+
+
 def executable_of(pid):
     try:
         return os.readlink(f"/proc/{pid}/exe")

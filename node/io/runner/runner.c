@@ -106,6 +106,7 @@ static int open_all(struct runner *runner)
     int r = descendants_adopt();
     if (r != 0)
         return fail("child subreaper", strerror(-r));
+    cage_open_house(&runner->processes.house, runner->dir.runner);
     status = open_state(runner);
     if (status != 0)
         return status;
@@ -308,6 +309,7 @@ static void tick(struct runner *runner)
         runner_tell_again(runner, now_ms);
         resend_zones(runner, now_ms);
         look_after_ballast(runner, now_ms);
+        cgroup_tidy(&runner->processes.house.tree);
         watches_tick(runner, now_ms);
         trials_tick(&runner->trials, now_ms);
         if (places_have_moved(runner->places))

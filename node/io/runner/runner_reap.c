@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/wait.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "node/io/clock.h"
 #include "node/io/notice.h"
@@ -18,9 +19,9 @@ enum {
 static bool is_known(const void *context, pid_t pid)
 {
     const struct runner *runner = context;
-    return pid == runner->child.pid || watches_has(&runner->watches, pid) ||
-           trials_has(&runner->trials, pid) || processes_find_pid(&runner->processes, pid) ||
-           starters_has(runner->starters, pid);
+    return pid == runner->child.pid || pid == runner->processes.house.warden.pid ||
+           watches_has(&runner->watches, pid) || trials_has(&runner->trials, pid) ||
+           processes_find_pid(&runner->processes, pid) || starters_has(runner->starters, pid);
 }
 
 static bool is_live(const void *context, const struct run_id *id)
@@ -32,7 +33,7 @@ static bool is_live(const void *context, const struct run_id *id)
 
 static void reap_run(struct runner *runner, struct processes_run *run)
 {
-    struct processes_end end = {.wall_ms = clock_wall_ms()};
+    struct processes_end end = {.wall_ms = clock_wall_ms(), .now_ms = clock_now_ms()};
     // While its leader is not reaped the group's number cannot be anybody else's.
     kill(-run->pid, SIGKILL);
     if (wait4(run->pid, &end.status, 0, &end.usage) != run->pid)
@@ -46,6 +47,7 @@ static void reap_run(struct runner *runner, struct processes_run *run)
 static void reap_one(struct runner *runner, pid_t pid)
 {
     struct processes_run *run = processes_find_pid(&runner->processes, pid);
+    struct rusage usage;
     int status = 0;
     if (run) {
         reap_run(runner, run);
@@ -55,11 +57,17 @@ static void reap_one(struct runner *runner, pid_t pid)
         return;
     if (pid == runner->child.pid)
         runner_listen(runner); // its last words: what it stored need not be told again
-    if (waitpid(pid, &status, 0) != pid)
+    run = processes_find_pid(&runner->processes, getsid(pid)); // an orphan, in the session of its run
+    if (wait4(pid, &status, 0, &usage) != pid)
         return;
+    if (run)
+        processes_account(run, &usage);
+    warden_ended(&runner->processes.house.warden, pid);
     watches_ended(&runner->watches, pid, clock_now_ms());
-    if (pid == runner->child.pid)
-        child_ended(&runner->child, status, clock_now_ms());
+    if (pid != runner->child.pid)
+        return;
+    child_ended(&runner->child, status, clock_now_ms());
+    processes_thaw_all(&runner->processes, clock_now_ms());
 }
 
 void runner_reap(struct runner *runner)
@@ -93,6 +101,7 @@ void runner_sweep(struct runner *runner, uint64_t now_ms)
         return;
     runner->wants_sweep = false;
     runner->swept_ms = now_ms;
+    cgroup_tidy(&runner->processes.house.tree);
     tell_swept(runner, descendants_sweep(&judge, runner->processes.live_count > 0), now_ms);
 }
 

@@ -29,12 +29,13 @@ static void hand_over(struct runner *runner, const struct check *check, const st
         argv[1] = "-c";
         argv[2] = definition->shell;
     }
-    const struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv, // exec changes none of them
-                                          .environment = environment.entries,
-                                          .path = environment_find(&environment, "PATH"),
-                                          .account = &check->user,
-                                          .directory = definition->directory,
-                                          .standard_input = input_of(check)};
+    struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv, // exec changes none of them
+                                    .environment = environment.entries,
+                                    .path = environment_find(&environment, "PATH"),
+                                    .account = &check->user,
+                                    .directory = definition->directory,
+                                    .standard_input = input_of(check)};
+    cage_init(&run->cage, &runner->processes.house, definition, check->user.user, &request.limits);
     run->starting = starters_add(runner->starters, &run->id, &request, pipes);
     free(argv);
     environment_deinit(&environment);
@@ -58,6 +59,8 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
                                .start = *check->start,
                                .started_ms = wall_ms,
                                .exit_code = -1};
+    run.has_success_codes = definition->success_codes &&
+                            number_list_parse(definition->success_codes, UINT8_MAX, &run.success_codes);
     return run;
 }
 
@@ -116,7 +119,7 @@ void start_settle(struct runner *runner)
         struct processes_run *run = processes_find(&runner->processes, &done.run);
         assert(run && run->starting);
         if (done.is_started) {
-            processes_started(&runner->processes, run, &done);
+            processes_started(&runner->processes, run, &done, clock_now_ms());
         } else {
             processes_not_started(&runner->processes, run, &done, clock_wall_ms());
             start_ended(runner, run);

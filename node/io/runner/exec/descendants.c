@@ -2,11 +2,13 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/io/file.h"
@@ -61,20 +63,30 @@ static void add_pid(struct pids *pids, long pid)
     *APPEND(pids->items, pids->count, pids->capacity) = (pid_t)pid;
 }
 
-static long parent_of(long pid)
+struct facts {
+    struct descendants_process process;
+    pid_t parent, session;
+    size_t thread_count;
+};
+
+// Zeroes of one that is gone.
+static struct facts facts_of(long pid)
 {
-    char path[64];
-    struct buffer text = {0};
-    long parent = 0;
+    char path[64], text[1024] = "";
+    int parent, session, thread_count;
+    unsigned long long born_ticks;
     snprintf(path, sizeof path, "/proc/%ld/stat", pid);
-    if (read_file(path, &text)) {
-        buffer_add_u8(&text, 0);
-        const char *name_end = strrchr((const char *)text.data, ')'); // the name may contain anything
-        if (name_end && strlen(name_end) > 4)
-            parent = strtol(name_end + 4, NULL, 10);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)!read(fd, text, sizeof text - 1);
+        close(fd);
     }
-    buffer_deinit(&text);
-    return parent;
+    const char *name_end = strrchr(text, ')'); // the name may contain anything
+    if (!name_end ||
+        sscanf(name_end, ") %*s %d %*s %d %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d %*s %llu",
+               &parent, &session, &thread_count, &born_ticks) != 4)
+        return (struct facts){0};
+    return (struct facts){{(pid_t)pid, born_ticks}, parent, session, (size_t)thread_count};
 }
 
 // Every process, or only the children of `parent`.
@@ -85,7 +97,7 @@ static struct pids list_processes(long parent)
     const struct dirent *entry;
     while (folder && (entry = readdir(folder))) {
         long pid = strtol(entry->d_name, NULL, 10);
-        if (pid > 0 && (!parent || parent_of(pid) == parent))
+        if (pid > 0 && (!parent || facts_of(pid).parent == parent))
             add_pid(&pids, pid);
     }
     if (folder)
@@ -147,4 +159,70 @@ size_t descendants_kill_everywhere(const struct descendants_judge *judge)
     }
     free(pids.items);
     return killed;
+}
+
+// --- of a run that goes on ---------------------------------------------------
+
+static bool is_listed(const struct descendants_list *list, pid_t pid)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (list->items[i].pid == pid)
+            return true;
+    return false;
+}
+
+static bool is_adopted_from(const struct descendants_family *family, pid_t pid)
+{
+    struct run_id run;
+    return !family->judge->is_known(family->judge->context, pid) && find_run(pid, &run) &&
+           run_id_equal(&run, family->run);
+}
+
+static void add_process(struct descendants_list *list, const struct facts *facts)
+{
+    if (!is_listed(list, facts->process.pid))
+        *APPEND(list->items, list->count, list->capacity) = facts->process;
+}
+
+bool descendants_find_more(const struct descendants_family *family, struct descendants_list *list)
+{
+    struct pids pids = list_processes(0);
+    struct facts *all = base_alloc(pids.count + 1, sizeof *all);
+    size_t count_before = list->count;
+    pid_t self = getpid();
+    for (size_t i = 0; i < pids.count; i++) {
+        all[i] = facts_of(pids.items[i]);
+        if (all[i].parent == self &&
+            (all[i].session == family->leader || is_adopted_from(family, pids.items[i])))
+            add_process(list, &all[i]);
+    }
+    for (size_t next = 0; next < list->count; next++)
+        for (size_t i = 0; i < pids.count; i++)
+            if (all[i].parent == list->items[next].pid)
+                add_process(list, &all[i]);
+    free(all);
+    free(pids.items);
+    return list->count > count_before;
+}
+
+void descendants_signal(const struct descendants_process *process, int signal)
+{
+    const struct descendants_process now = facts_of(process->pid).process;
+    if (now.pid && now.born_ticks == process->born_ticks)
+        kill(now.pid, signal);
+}
+
+size_t descendants_count_tasks(uid_t user)
+{
+    struct pids pids = list_processes(0);
+    size_t count = 0;
+    for (size_t i = 0; i < pids.count; i++) {
+        char path[64];
+        struct stat status;
+        snprintf(path, sizeof path, "/proc/%ld", (long)pids.items[i]);
+        if (stat(path, &status) == 0 && status.st_uid == user)
+            count += facts_of(pids.items[i]).thread_count;
+    }
+    free(pids.items);
+    return count;
 }

@@ -31,4 +31,28 @@ size_t descendants_sweep(const struct descendants_judge *judge, bool any_live);
 // Kills every process of the machine whose run is not live. Returns how many there were.
 size_t descendants_kill_everywhere(const struct descendants_judge *judge);
 
+struct descendants_process {
+    pid_t pid;
+    uint64_t born_ticks; // tells it from a later one with its number
+};
+
+struct descendants_list {
+    struct descendants_process *items; // owned
+    size_t count, capacity;
+};
+
+struct descendants_family {
+    pid_t leader; // not reaped yet
+    const struct run_id *run;
+    const struct descendants_judge *judge; // its is_known saves reading the environments of other leaders
+};
+
+// Adds the processes of a live run that are not in `list` yet, parents before their children: those of its
+// session, those we adopted that name it, and all that descend from one in the list. Looks at every process
+// of the machine. False: there was no new one.
+bool descendants_find_more(const struct descendants_family *family, struct descendants_list *list);
+void descendants_signal(const struct descendants_process *process, int signal); // unless it is gone
+
+size_t descendants_count_tasks(uid_t user); // processes and threads of that user, on the whole machine
+
 #endif

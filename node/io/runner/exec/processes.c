@@ -44,9 +44,11 @@ void processes_deinit(struct processes *processes)
 {
     for (size_t i = 0; i < processes->count; i++) {
         close_pipes(processes->items[i]);
+        cage_deinit(&processes->items[i]->cage, &processes->house);
         free(processes->items[i]);
     }
     free(processes->items);
+    cage_close_house(&processes->house);
     *processes = (struct processes){0};
 }
 
@@ -168,18 +170,65 @@ static void kill_group(const struct processes_run *run, int signal)
         starters_give_up(run->starting);
 }
 
-static void stop(struct processes_run *run, enum processes_cause cause, uint64_t now_ms)
+static bool is_leader(const void *processes, pid_t pid)
+{
+    return processes_find_pid(processes, pid) != NULL;
+}
+
+static void freeze_now(struct processes *processes, struct processes_run *run, uint64_t now_ms)
+{
+    const struct descendants_judge judge = {.is_known = is_leader, .context = processes};
+    const struct descendants_family family = {.leader = run->pid, .run = &run->id, .judge = &judge};
+    run->frozen_at_ms = now_ms;
+    cage_freeze(&run->cage, &processes->house, &family);
+}
+
+static void freeze(struct processes *processes, struct processes_run *run, uint64_t now_ms)
+{
+    if (run->state != PROCESSES_RUNNING || run->is_frozen)
+        return;
+    run->is_frozen = true;
+    if (run->pid)
+        freeze_now(processes, run, now_ms);
+    else
+        starters_await(run->starting);
+}
+
+static bool stands_still(const struct processes_run *run)
+{
+    return run->is_frozen && run->pid;
+}
+
+static void end_frozen_time(struct processes_run *run, uint64_t now_ms)
+{
+    uint64_t frozen_ms = stands_still(run) ? now_ms - run->frozen_at_ms : 0;
+    run->frame.frozen_ms += frozen_ms;
+    run->deadline_ms += frozen_ms;
+    run->is_frozen = false;
+}
+
+static void thaw(struct processes *processes, struct processes_run *run, uint64_t now_ms)
+{
+    if (stands_still(run))
+        cage_thaw(&run->cage, &processes->house);
+    end_frozen_time(run, now_ms);
+}
+
+static void stop(struct processes *processes, struct processes_run *run, enum processes_cause cause,
+                 uint64_t now_ms)
 {
     if (run->state != PROCESSES_RUNNING)
         return;
+    kill_group(run, SIGTERM);
+    thaw(processes, run, now_ms);
+    kill_group(run, SIGCONT); // somebody else may have stopped it, and it could not obey
     run->cause = cause;
     run->deadline_ms = now_ms + run->grace_ms;
     move(run, PROCESSES_STOPPING);
-    kill_group(run, SIGTERM);
-    kill_group(run, SIGCONT); // a stopped command could not obey
 }
 
-static void kill_now(struct processes_run *run, enum processes_cause cause)
+static void kill_now(struct processes *processes, struct processes_run *run, enum processes_cause cause,
+                     uint64_t now_ms)
 {
     if (run->state != PROCESSES_RUNNING && run->state != PROCESSES_STOPPING)
         return;
@@ -187,6 +236,8 @@ static void kill_now(struct processes_run *run, enum processes_cause cause)
         run->cause = cause;
     move(run, PROCESSES_KILLED);
     kill_group(run, SIGKILL);
+    cage_kill(&run->cage, &processes->house);
+    thaw(processes, run, now_ms);
 }
 
 void processes_signal(struct processes *processes, struct processes_run *run, enum frame_signal signal,
@@ -197,26 +248,32 @@ void processes_signal(struct processes *processes, struct processes_run *run, en
     processes->look_at_ms = now_ms;
     switch (signal) {
     case FRAME_TERM:
-        stop(run, cause, now_ms);
+        stop(processes, run, cause, now_ms);
         break;
     case FRAME_KILL:
-        kill_now(run, cause);
+        kill_now(processes, run, cause, now_ms);
         break;
     case FRAME_STOP:
-        kill_group(run, SIGSTOP);
+        freeze(processes, run, now_ms);
         break;
     case FRAME_CONTINUE:
-        kill_group(run, SIGCONT);
+        thaw(processes, run, now_ms);
         break;
     }
 }
 
-static void look_at(struct processes_run *run, uint64_t now_ms)
+void processes_thaw_all(struct processes *processes, uint64_t now_ms)
+{
+    for (size_t i = 0; i < processes->count; i++)
+        processes_signal(processes, processes->items[i], FRAME_CONTINUE, PROCESSES_BY_ITSELF, now_ms);
+}
+
+static void look_at(struct processes *processes, struct processes_run *run, uint64_t now_ms)
 {
     if (run->state == PROCESSES_RUNNING && now_ms >= run->deadline_ms)
-        stop(run, PROCESSES_TIME_LIMIT, now_ms);
+        stop(processes, run, PROCESSES_TIME_LIMIT, now_ms);
     else if (run->state == PROCESSES_STOPPING && now_ms >= run->deadline_ms)
-        kill_now(run, run->cause);
+        kill_now(processes, run, run->cause, now_ms);
 }
 
 void processes_tick(struct processes *processes, uint64_t now_ms)
@@ -226,7 +283,9 @@ void processes_tick(struct processes *processes, uint64_t now_ms)
     processes->look_at_ms = UINT64_MAX;
     for (size_t i = 0; i < processes->count; i++) {
         struct processes_run *run = processes->items[i];
-        look_at(run, now_ms);
+        if (stands_still(run))
+            continue;
+        look_at(processes, run, now_ms);
         if (run->state == PROCESSES_RUNNING || run->state == PROCESSES_STOPPING)
             processes->look_at_ms = MIN_OF(processes->look_at_ms, run->deadline_ms);
     }
@@ -238,11 +297,13 @@ uint64_t processes_deadline_ms(const struct processes *processes)
 }
 
 void processes_started(struct processes *processes, struct processes_run *run,
-                       const struct starters_done *done)
+                       const struct starters_done *done, uint64_t now_ms)
 {
     run->starting = NULL;
     run->pid = run->frame.pid = done->pid;
     add_pid(processes, run);
+    if (run->is_frozen)
+        freeze_now(processes, run, now_ms);
     if (run->state != PROCESSES_RUNNING) // it may have had no process to hear it
         kill_group(run, run->state == PROCESSES_KILLED ? SIGKILL : SIGTERM);
     if (run->state == PROCESSES_KILLED)
@@ -256,12 +317,19 @@ static const enum ledger_status STATUS_OF[] = {
     [PROCESSES_SHUTDOWN] = LEDGER_LOST,
 };
 
+static bool is_success(const struct processes_run *run, int32_t exit_code)
+{
+    if (!run->has_success_codes)
+        return exit_code == 0;
+    return exit_code >= 0 && number_list_has(&run->success_codes, (unsigned)exit_code);
+}
+
 // What the end means. Once it was asked to stop, its exit code says nothing about its work any more.
 static void judge(const struct processes_run *run, int status, struct frame *frame)
 {
     frame->exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
     frame->signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
-    bool good = run->cause == PROCESSES_BY_ITSELF && frame->exit_code == 0;
+    bool good = run->cause == PROCESSES_BY_ITSELF && is_success(run, frame->exit_code);
     frame->status = good ? LEDGER_OK : STATUS_OF[run->cause];
     if (frame->reason[0])
         return; // it never began, and this says why
@@ -282,14 +350,23 @@ static uint64_t milliseconds(struct timeval time)
     return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_usec / 1000;
 }
 
+void processes_account(struct processes_run *run, const struct rusage *usage)
+{
+    run->frame.user_ms += milliseconds(usage->ru_utime);
+    run->frame.system_ms += milliseconds(usage->ru_stime);
+    run->frame.memory_bytes = MAX_OF(run->frame.memory_bytes, (uint64_t)usage->ru_maxrss * 1024);
+    run->frame.written_bytes += (uint64_t)usage->ru_oublock * 512;
+}
+
 void processes_end(struct processes *processes, struct processes_run *run, const struct processes_end *end)
 {
     run->frame.kind = FRAME_ENDED;
     run->frame.ended_ms = end->wall_ms;
-    run->frame.user_ms = milliseconds(end->usage.ru_utime);
-    run->frame.system_ms = milliseconds(end->usage.ru_stime);
-    run->frame.memory_bytes = (uint64_t)end->usage.ru_maxrss * 1024;
+    end_frozen_time(run, end->now_ms);
+    processes_account(run, &end->usage);
     judge(run, end->status, &run->frame);
+    cage_report(&run->cage, &processes->house, &run->frame);
+    cage_deinit(&run->cage, &processes->house);
     move(run, PROCESSES_ENDED);
     remove_live(processes, run);
     remove_pid(processes, run);
@@ -304,6 +381,7 @@ void processes_not_started(struct processes *processes, struct processes_run *ru
     run->frame.ended_ms = wall_ms;
     run->frame.status = STATUS_OF[run->cause];
     memcpy(run->frame.reason, done->reason.text, sizeof run->frame.reason);
+    cage_deinit(&run->cage, &processes->house);
     move(run, PROCESSES_ENDED);
     remove_live(processes, run);
 }

@@ -6,6 +6,7 @@
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -15,14 +16,21 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/number_list.h"
+
 enum {
     STACK_SIZE = 32 * 1024, // of the child until exec
     FILE_COUNT = 1024,      // soft limit of a job's descriptors
     UNSHARE = 1 << 1,       // CLOSE_RANGE_UNSHARE, which not every C library knows
+    IO_OF_PROCESS = 1,      // these three are of ioprio_set, which no C library knows
+    IO_LOW = 2 << 13 | 7,
+    IO_IDLE = 3 << 13,
 };
 
 enum stage {
     STAGE_SETUP,
+    STAGE_CGROUP,
+    STAGE_CPUS,
     STAGE_USER,
     STAGE_INPUT,
     STAGE_DIRECTORY,
@@ -34,6 +42,8 @@ enum stage {
 struct handover {
     const struct spawn_request *request;
     int input, output, errors; // ends for the child; input -1: /dev/null
+    int cgroup;                // its cgroup.procs; -1: none
+    cpu_set_t cpus;
     pid_t parent;
     bool is_root;
     enum stage stage;
@@ -58,6 +68,12 @@ IN_CHILD static bool fail(struct handover *handover, enum stage stage)
     handover->error = errno;
     handover->has_failed = true;
     return false;
+}
+
+IN_CHILD static bool enter_cgroup(struct handover *handover)
+{
+    return handover->cgroup < 0 || syscall(SYS_write, handover->cgroup, "0", 1) == 1 ||
+           fail(handover, STAGE_CGROUP);
 }
 
 IN_CHILD static bool switch_user(struct handover *handover)
@@ -87,6 +103,31 @@ IN_CHILD static bool set_limits(struct handover *handover)
     if (limit.rlim_cur > FILE_COUNT)
         limit.rlim_cur = FILE_COUNT;
     if (setrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return fail(handover, STAGE_SETUP);
+    return true;
+}
+
+// The hard limit too, or the command could raise it again.
+IN_CHILD static bool lower_limit(unsigned resource, uint64_t most)
+{
+    struct rlimit limit;
+    if (!most)
+        return true;
+    if (getrlimit(resource, &limit) != 0)
+        return false;
+    limit.rlim_max = limit.rlim_cur = most < limit.rlim_cur ? (rlim_t)most : limit.rlim_cur;
+    return setrlimit(resource, &limit) == 0;
+}
+
+IN_CHILD static bool set_own_limits(struct handover *handover)
+{
+    const struct spawn_limits *limits = &handover->request->limits;
+    int nice = (int)limits->nice, io = limits->ionice == DEFINITION_IONICE_IDLE ? IO_IDLE : IO_LOW;
+    if (limits->cpus && sched_setaffinity(0, sizeof handover->cpus, &handover->cpus) != 0)
+        return fail(handover, STAGE_CPUS);
+    if (!lower_limit(RLIMIT_DATA, limits->data_bytes) || !lower_limit(RLIMIT_NPROC, limits->task_count) ||
+        (limits->ionice && syscall(SYS_ioprio_set, IO_OF_PROCESS, 0, io) != 0) ||
+        (nice && getpriority(PRIO_PROCESS, 0) < nice && setpriority(PRIO_PROCESS, 0, nice) != 0))
         return fail(handover, STAGE_SETUP);
     return true;
 }
@@ -186,8 +227,9 @@ IN_CHILD static int child_main(void *argument)
     umask(022);
     if (setsid() < 0)
         fail(handover, STAGE_SETUP);
-    else if (switch_user(handover) && part_files(handover) && open_files(handover) &&
-             enter_directory(handover) && set_limits(handover)) {
+    else if (enter_cgroup(handover) && switch_user(handover) && part_files(handover) &&
+             open_files(handover) && enter_directory(handover) && set_limits(handover) &&
+             set_own_limits(handover)) {
         sigaction(SIGPIPE, &standard, NULL);
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);
@@ -238,6 +280,12 @@ static void explain(const struct handover *handover, struct reason *ret_reason)
     case STAGE_DIRECTORY:
         reason_set(ret_reason, "directory: %s: %s", error, directory);
         break;
+    case STAGE_CGROUP:
+        reason_set(ret_reason, "cgroup: %s: %s", error, request->limits.cgroup.path);
+        break;
+    case STAGE_CPUS:
+        reason_set(ret_reason, "cpus: this machine offers none of %s", request->limits.cpus);
+        break;
     case STAGE_USER:
         reason_set(ret_reason, "user: %s: %s", error, request->account->name);
         break;
@@ -259,6 +307,23 @@ static int open_input(struct bytes text)
         return fd;
     close(fd);
     return -1;
+}
+
+// What the child could not do with system calls alone.
+static bool prepare_limits(struct handover *handover)
+{
+    const struct spawn_limits *limits = &handover->request->limits;
+    char path[CGROUP_PATH_ROOM + 16];
+    struct number_list cpus;
+    if (limits->cpus && number_list_parse(limits->cpus, NUMBER_LIST_MOST, &cpus))
+        for (unsigned cpu = 0; cpu <= NUMBER_LIST_MOST; cpu++)
+            if (number_list_has(&cpus, cpu))
+                CPU_SET(cpu, &handover->cpus);
+    if (!limits->cgroup.path[0])
+        return true;
+    snprintf(path, sizeof path, "%s/cgroup.procs", limits->cgroup.path);
+    handover->cgroup = open(path, O_WRONLY | O_CLOEXEC);
+    return handover->cgroup >= 0 || fail(handover, STAGE_CGROUP);
 }
 
 static pid_t clone_child(struct handover *handover, pid_t *ret_pid)
@@ -303,15 +368,19 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
 {
     struct handover handover = {.request = request,
                                 .input = -1,
+                                .cgroup = -1,
                                 .output = pipes->output[1],
                                 .errors = pipes->errors[1],
                                 .parent = getpid(),
                                 .is_root = geteuid() == 0};
     pid_t pid = -1;
-    if (!request->standard_input.size || (handover.input = open_input(request->standard_input)) >= 0)
+    if (prepare_limits(&handover) &&
+        (!request->standard_input.size || (handover.input = open_input(request->standard_input)) >= 0))
         pid = clone_child(&handover, ret_pid);
-    if (pid < 0)
+    if (pid < 0 && !handover.has_failed)
         fail(&handover, STAGE_SETUP);
+    if (handover.cgroup >= 0)
+        close(handover.cgroup);
     if (handover.input >= 0)
         close(handover.input);
     if (handover.has_failed && pid > 0) {

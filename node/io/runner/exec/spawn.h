@@ -2,7 +2,7 @@
 //
 // The child shares our memory until exec (clone with VM and VFORK), so a start costs the same however
 // much memory the runner has, and why an exec failed comes back through that memory. Between clone and
-// exec it makes system calls only. Order: session, user and groups, death signal,
+// exec it makes system calls only. Order: session, cgroup, user and groups, death signal,
 // no_new_privs; only then, with the job's own rights, files; then every other descriptor is
 // closed, most of them without ever having been copied, so that a child that hangs holds nothing of ours;
 // then the folder, and at last the limits. Signals are blocked meanwhile, and default and unblocked in the
@@ -17,7 +17,18 @@
 #define NODE_IO_RUNNER_EXEC_SPAWN_H
 
 #include "node/io/runner/exec/account.h"
+#include "node/io/runner/exec/cgroup.h"
+#include "proto/definition_options.h"
 #include "proto/reason.h"
+
+struct spawn_limits {     // zeroes: none
+    struct cgroup cgroup; // it begins there
+    uint64_t data_bytes;  // RLIMIT_DATA
+    uint64_t task_count;  // RLIMIT_NPROC
+    uint32_t nice;        // at least
+    enum definition_ionice ionice;
+    const char *cpus; // for proto/number_list.h; those of them that this machine has
+};
 
 struct spawn_request {
     char *const *argv;             // ends with NULL; argv[0] without a slash is looked for in `path`
@@ -27,6 +38,7 @@ struct spawn_request {
     const char
         *directory; // NULL: the account's home, or / when it cannot be entered; a relative one starts there
     struct bytes standard_input; // no data: /dev/null
+    struct spawn_limits limits;
 };
 
 struct spawn_pipes { // close-on-exec: read end, non-blocking, and write end

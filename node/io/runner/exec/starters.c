@@ -269,7 +269,10 @@ static void copy_request(struct starters_item *item, const struct spawn_request 
         .environment = copy_list(arena, request->environment),
         .path = arena_text(arena, bytes_of_text(request->path)),
         .account = &item->account,
-        .directory = request->directory ? arena_text(arena, bytes_of_text(request->directory)) : NULL};
+        .directory = request->directory ? arena_text(arena, bytes_of_text(request->directory)) : NULL,
+        .limits = request->limits};
+    if (request->limits.cpus)
+        item->request.limits.cpus = arena_text(arena, bytes_of_text(request->limits.cpus));
     if (input.size) {
         uint8_t *copy = arena_take(arena, input.size, 1);
         memcpy(copy, input.data, input.size);
@@ -325,6 +328,16 @@ void starters_give_up(struct starters_item *item)
     // Not reaped: only who takes it from `done` lets that happen, or its thread at its end.
     if (pid_of(item) > 0)
         kill(pid_of(item), SIGKILL);
+    pthread_mutex_unlock(&starters->mutex);
+}
+
+void starters_await(struct starters_item *item)
+{
+    struct starters *starters = item->starters;
+    pthread_mutex_lock(&starters->mutex);
+    item->is_awaited = true;
+    if (starters->done.first) // it may be among them
+        tell(starters);
     pthread_mutex_unlock(&starters->mutex);
 }
 

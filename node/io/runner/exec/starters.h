@@ -45,6 +45,8 @@ struct starters_item *starters_add(struct starters *starters, const struct run_i
 bool starters_take(struct starters *starters, struct starters_done *ret_done) WARN_UNUSED;
 // It shall not start, or is killed where it hangs. It is done as soon as the kernel lets go of it.
 void starters_give_up(struct starters_item *item);
+// `ready` shall say when it is done.
+void starters_await(struct starters_item *item);
 // Is this process being started? Then it is not to be reaped yet.
 bool starters_has(struct starters *starters, pid_t pid);
 
