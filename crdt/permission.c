@@ -9,9 +9,21 @@ static bool grant_covers(const struct authority_log_grant *grant, const struct p
     if (grant->not_after_ms && request->stamp && stamp_wall_ms(request->stamp) > grant->not_after_ms)
         return false;
     return scope_has_action(scope, request->action) &&
+           (!request->other_action || scope_has_action(scope, request->other_action)) &&
            (!request->namespace_name || scope_has_namespace(scope, request->namespace_name)) &&
            (!request->user || scope_has_user(scope, request->user)) &&
            (!request->labels || scope_has_node(scope, request->labels));
+}
+
+struct permission_request permission_order_request(const char *namespace_name, const char *user,
+                                                   uint64_t stamp, uint64_t authority_number)
+{
+    return (struct permission_request){.action = SCOPE_TRIGGER,
+                                       .other_action = user[0] ? SCOPE_DEFINE : NULL,
+                                       .namespace_name = namespace_name,
+                                       .user = user[0] ? user : NULL,
+                                       .stamp = stamp,
+                                       .authority_number = authority_number};
 }
 
 enum permission permission_judge(const struct authority_log *log, const struct node_id *signer,

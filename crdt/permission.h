@@ -28,12 +28,18 @@ enum permission {
 struct permission_request {
     const struct hash *record; // its id; NULL: not signed yet
     const char *action;
+    const char *other_action;    // that is needed as well; NULL: none
     const char *namespace_name;  // NULL: none concerned
     const char *user;            // NULL: none concerned
     const struct labels *labels; // of the node that is invited or relabelled; NULL: none concerned
     uint64_t stamp;              // 0: the record has none, only its number counts
     uint64_t authority_number;
 };
+
+// What the signer of an order needs. Who changes the command can run anything, and so needs what a definition
+// needs, too. `user` is the order's.
+struct permission_request permission_order_request(const char *namespace_name, const char *user,
+                                                   uint64_t stamp, uint64_t authority_number);
 
 enum permission permission_judge(const struct authority_log *log, const struct node_id *signer,
                                  const struct permission_request *request);

@@ -8,7 +8,7 @@
 
 #include "proto/authority.h"
 
-#define SCOPE_DEFINE  "define"  // definitions and deletes
+#define SCOPE_DEFINE  "define"  // definitions, deletes, and orders that change the command
 #define SCOPE_PAUSE   "pause"   // pauses and resumes
 #define SCOPE_TRIGGER "trigger" // orders
 #define SCOPE_INVITE  "invite"  // invites and node records

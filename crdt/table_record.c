@@ -86,6 +86,7 @@ static int read_order(struct bytes body, struct arena *arena, struct table_recor
     reading->kind = TABLE_RECORD_ORDER;
     memcpy(reading->namespace_name, order.namespace_name, NAME_ROOM);
     memcpy(reading->name, order.name, NAME_ROOM);
+    memcpy(reading->user, order.user, NAME_ROOM);
     reading->life = order.life;
     reading->stamp = order.stamp;
     reading->authority_number = order.authority_number;
@@ -115,10 +116,14 @@ int table_record_read(const struct envelope *envelope, struct arena *arena,
 struct permission_request table_record_request(const struct table_record_reading *reading)
 {
     static const char *const actions[] = {
-        [TABLE_RECORD_DEFINITION] = SCOPE_DEFINE, [TABLE_RECORD_PAUSE] = SCOPE_PAUSE,
-        [TABLE_RECORD_RESUME] = SCOPE_PAUSE,      [TABLE_RECORD_DELETE] = SCOPE_DEFINE,
-        [TABLE_RECORD_ORDER] = SCOPE_TRIGGER,
+        [TABLE_RECORD_DEFINITION] = SCOPE_DEFINE,
+        [TABLE_RECORD_PAUSE] = SCOPE_PAUSE,
+        [TABLE_RECORD_RESUME] = SCOPE_PAUSE,
+        [TABLE_RECORD_DELETE] = SCOPE_DEFINE,
     };
+    if (reading->kind == TABLE_RECORD_ORDER)
+        return permission_order_request(reading->namespace_name, reading->user, reading->stamp,
+                                        reading->authority_number);
     return (struct permission_request){
         .action = actions[reading->kind],
         .namespace_name = reading->namespace_name,

@@ -46,7 +46,7 @@ struct table_record_reading {
     enum table_record_kind kind;
     char namespace_name[NAME_ROOM];
     char name[NAME_ROOM]; // of the job; of the event for an order to emit one
-    char user[NAME_ROOM]; // definition; "" otherwise
+    char user[NAME_ROOM]; // definition, or order that changes the command; "" otherwise
     uint64_t life;
     uint64_t version;
     uint64_t stamp;

@@ -1,5 +1,7 @@
 #include "proto/change.h"
 
+#include <string.h>
+
 #include "proto/change.pb-c.h"
 #include "proto/codec.h"
 
@@ -44,10 +46,65 @@ static const struct codec_record REMOVAL = {CODEC_ROWS(REMOVAL_FIELDS, struct re
 
 CODEC_FUNCTIONS(removal, struct removal, REMOVAL);
 
+// Unknown fields are skipped, unknown actions are not: so nobody runs such an order without its changes.
+enum { WIRE_RUN_CHANGED = ORDER_EMIT + 1 };
+
+bool order_changes_command(const struct order *order)
+{
+    return order->user[0] != 0;
+}
+
+const char *order_variable_problem(const struct order *order, size_t index)
+{
+    const char *variable = order->variables[index];
+    size_t name_size = strcspn(variable, "=");
+    if (name_size == 0 || !variable[name_size])
+        return "is not written NAME=VALUE";
+    if (strncmp(variable, "KATYDID_", 8) == 0)
+        return "begins with KATYDID_, and those names are set by the agent alone";
+    for (size_t i = 0; i < index; i++)
+        if (strncmp(order->variables[i], variable, name_size + 1) == 0)
+            return "is given twice";
+    return NULL;
+}
+
+size_t order_words_size(const struct order *order)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < order->argument_count; i++)
+        size += strlen(order->arguments[i]);
+    for (size_t i = 0; i < order->variable_count; i++)
+        size += strlen(order->variables[i]);
+    return size;
+}
+
+static void order_read_changes(struct codec *codec, struct order *order)
+{
+    bool is_changed = (int)order->action == WIRE_RUN_CHANGED;
+    if (is_changed)
+        order->action = ORDER_RUN;
+    codec_check(codec, is_changed == order_changes_command(order));
+    codec_check(codec, is_changed == (order->has_arguments || order->variable_count > 0));
+    codec_check(codec, order->has_arguments || order->argument_count == 0);
+    codec_check(codec, !is_changed || order->from_ms == 0);
+    codec_check(codec, order_words_size(order) <= ORDER_WORDS_SIZE_MAX);
+    for (size_t i = 0; i < order->variable_count; i++)
+        codec_check(codec, !order_variable_problem(order, i));
+}
+
+static void order_write(const void *in, struct arena *room, void *message)
+{
+    const struct order *order = in;
+    (void)room;
+    if (order->action == ORDER_RUN && order_changes_command(order))
+        ((Katydid__Change__Order *)message)->action = WIRE_RUN_CHANGED;
+}
+
 static void order_check(struct codec *codec, void *out)
 {
     const Katydid__Change__Order *in = codec->message;
-    const struct order *order = out;
+    struct order *order = out;
+    order_read_changes(codec, order);
     bool is_range = order->from_ms > 0 && order->until_ms >= order->from_ms && order->action == ORDER_RUN;
     // An order to emit names an event, and events have no lives.
     codec_check(codec, order->action == ORDER_EMIT ? order->life == 0 : order->life % 2 == 1);
@@ -59,7 +116,7 @@ static void order_check(struct codec *codec, void *out)
 
 static const struct codec_field ORDER_FIELDS[] = {
     CODEC_ID(1, struct order, random),
-    CODEC_NUMBER(2, struct order, action, ORDER_RUN, ORDER_EMIT),
+    CODEC_NUMBER(2, struct order, action, ORDER_RUN, WIRE_RUN_CHANGED),
     CODEC_NAME(3, struct order, namespace_name),
     CODEC_NAME(4, struct order, name),
     CODEC_ID_OR_ZERO(5, struct order, run),
@@ -71,10 +128,14 @@ static const struct codec_field ORDER_FIELDS[] = {
     CODEC_COUNTER(11, struct order, authority_number),
     CODEC_INSTANT(12, struct order, from_ms),
     CODEC_INSTANT(13, struct order, until_ms),
+    CODEC_NAME_OR_EMPTY(14, struct order, user),
+    CODEC_ANY(15, struct order, has_arguments),
+    CODEC_TEXTS(16, struct order, arguments, argument_count, ORDER_ARGUMENT_COUNT_MAX, ORDER_WORDS_SIZE_MAX),
+    CODEC_TEXTS(17, struct order, variables, variable_count, ORDER_VARIABLE_COUNT_MAX, ORDER_WORDS_SIZE_MAX),
 };
 static const struct codec_record ORDER = {CODEC_ROWS(ORDER_FIELDS, struct order),
                                           .descriptor = &katydid__change__order__descriptor,
-                                          .read = order_check};
+                                          .read = order_check, .write = order_write};
 
 CODEC_FUNCTIONS(order, struct order, ORDER);
 

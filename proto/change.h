@@ -36,6 +36,12 @@ enum order_action {
     ORDER_EMIT,
 };
 
+enum {
+    ORDER_ARGUMENT_COUNT_MAX = 64,
+    ORDER_VARIABLE_COUNT_MAX = 32,
+    ORDER_WORDS_SIZE_MAX = 4096, // arguments and variables together
+};
+
 struct order { // kind 23
     uint8_t random[16];
     enum order_action action;
@@ -51,6 +57,14 @@ struct order { // kind 23
     int64_t until_ms;
     uint64_t stamp;
     uint64_t authority_number;
+    // One run now may be ordered with another command. Its signer then chooses what runs, and so names the
+    // user it runs as. A build that does not know these fields finds such an order malformed.
+    char user[NAME_ROOM];         // "": the command is as defined, and nothing below is set
+    bool has_arguments;           // `arguments`, be they none, stand for those behind the program
+    const char *const *arguments; // of a shell job: $1 ...
+    size_t argument_count;
+    const char *const *variables; // "NAME=VALUE", set after those of the definition
+    size_t variable_count;
 };
 
 struct event_record { // kind 50
@@ -69,6 +83,10 @@ int removal_decode(struct bytes body, struct arena *arena, struct removal *ret) 
 void removal_encode(const struct removal *removal, struct buffer *out);
 int order_decode(struct bytes body, struct arena *arena, struct order *ret) WARN_UNUSED;
 void order_encode(const struct order *order, struct buffer *out);
+bool order_changes_command(const struct order *order);
+// Why variable `index` may not be set: "has no ...". NULL: it may.
+const char *order_variable_problem(const struct order *order, size_t index);
+size_t order_words_size(const struct order *order); // what ORDER_WORDS_SIZE_MAX bounds
 int event_record_decode(struct bytes body, struct arena *arena, struct event_record *ret) WARN_UNUSED;
 void event_record_encode(const struct event_record *event, struct buffer *out);
 

@@ -134,6 +134,8 @@ static const struct command_option PAUSE[] = {
 
 static const struct command_option RUN[] = {
     {"wait", NULL, false, "wait for the end; exit 0 only if it was ok"},
+    {"on", "NODE", false, "only on this node, of a job that runs on all"},
+    {"env", "NAME=VALUE", true, "set a variable for this run; needs the right to define the job"},
     {"within", "DUR", false, "give up when it cannot start within this time (default 10m)"},
     {"from", "TIME", false, "not now but for each past due time since then, one after another"},
     {"until", "TIME", false, "with --from: up to then"},
@@ -374,8 +376,9 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "run",
-        .arguments = {"JOB", 1, 1},
-        .help = "run a job now",
+        .arguments = {"JOB [OPTION]... [-- ARG...]", 1, 1},
+        .takes_rest = true,
+        .help = "run a job now, with other arguments if they follow",
         .example = "run backup --wait",
         OPTIONS(RUN),
         .run = commands_run,

@@ -49,26 +49,29 @@ bool nodes_fill(struct bytes parcel, const struct authority_log *log, struct dir
     return is_genuine;
 }
 
-int nodes_open(const struct command_line *line, struct session *ret_session)
+int nodes_load(struct session *session)
 {
-    struct client *client = &ret_session->client;
-    const struct authority_log *log = &ret_session->trust.log;
+    struct client *client = &session->client;
+    const struct authority_log *log = &session->trust.log;
     struct control_reply reply;
     struct buffer records = {0};
-    int status = session_open_signing(line, ret_session);
-    if (status != COMMAND_DONE)
-        return status;
-    directory_init(&ret_session->directory);
+    directory_init(&session->directory);
     client_send(client, &(struct control_request){.kind = CONTROL_AUTHORITY,
                                                   .from_number = authority_log_get_head(log).number + 1});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply))
         if (is_about_nodes(reply.is.record))
             parcel_add(&records, reply.is.record);
-    status = client_end(client);
-    if (status == COMMAND_DONE && !nodes_fill(buffer_view(&records), log, &ret_session->directory))
+    int status = client_end(client);
+    if (status == COMMAND_DONE && !nodes_fill(buffer_view(&records), log, &session->directory))
         status = print_failure("the agent shows records about nodes that are not genuine; do not trust it");
     buffer_deinit(&records);
     return status;
+}
+
+int nodes_open(const struct command_line *line, struct session *ret_session)
+{
+    int status = session_open_signing(line, ret_session);
+    return status == COMMAND_DONE ? nodes_load(ret_session) : status;
 }
 
 static bool is_called(const struct node_id *id, const char *name, const char *text)

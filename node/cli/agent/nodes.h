@@ -14,6 +14,7 @@ bool nodes_fill(struct bytes parcel, const struct authority_log *log,
 
 // As session_open_signing, with all records about nodes that the agent has in session->directory.
 int nodes_open(const struct command_line *line, struct session *ret_session) WARN_UNUSED;
+int nodes_load(struct session *session) WARN_UNUSED; // the same for a session that is open
 // By name or by the beginning of its id; who is a member comes before who was one.
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node) WARN_UNUSED;
 

@@ -6,6 +6,7 @@
 #include "crdt/scope.h"
 #include "node/cli/agent/job_view.h"
 #include "node/cli/agent/option.h"
+#include "node/cli/agent/order_options.h"
 #include "node/cli/agent/run_ref.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/command_line.h"
@@ -273,11 +274,15 @@ static int run(const struct command_line *line, struct session *session, uint64_
     const struct job_view *view = &session->view;
     bool is_json = command_line_has(line, "json");
     struct order order = new_order(ORDER_RUN, view, within_ms);
+    struct order_options options;
     struct record_id id;
+    int status = order_options_read(line, session, &options, &order);
+    if (status != COMMAND_DONE)
+        return status;
     if (command_line_has(line, "from") || command_line_has(line, "until") ||
         command_line_has(line, "missing"))
         return run_past(line, session, &order);
-    int status = put_order(session, &order, &id);
+    status = put_order(session, &order, &id);
     if (status != COMMAND_DONE)
         return status;
     json_t *document = is_json ? json_pack("{s:s, s:o}", "name", name_short_job(view->job), "order",

@@ -1,6 +1,7 @@
 #include "node/core/api/api.h"
 
 #include "crdt/stamp.h"
+#include "crdt/table.h"
 #include "node/core/calendar/due.h"
 #include "node/core/client/answer.h"
 #include "node/core/effect.h"
@@ -14,6 +15,7 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/run/runs.h"
 #include "node/core/self/self.h"
+#include "node/core/trigger/orders.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -169,8 +171,24 @@ static void tell_copies(struct api *api, struct answer *answer, const struct his
              MAX_OF(rank.count, (size_t)history_copy_count(due)), names);
 }
 
+// The story lacks it where the run waited for long, or no owner took the order up.
+static void tell_order(struct api *api, struct answer *answer, const struct history_due *due)
+{
+    const struct table_order *row = table_find_order(&api->self->table, &(struct record_id){due->key.cause});
+    char text[ORDERS_TEXT_ROOM];
+    if (!row)
+        return;
+    for (size_t i = 0; i < answer->line_count; i++)
+        if (strncmp(answer->lines[i].what, ORDERS_TEXT_START, strlen(ORDERS_TEXT_START)) == 0)
+            return;
+    const struct answer_line given = {.at_ms = stamp_wall_ms(row->order.stamp), .node = api->self->id};
+    orders_describe(api->self, row, text);
+    add_line(answer, &given, "%s", text);
+}
+
 static void tell_due(struct api *api, struct answer *answer, const struct history_due *due)
 {
+    tell_order(api, answer, due);
     for (size_t i = 0; i < due->run_count; i++)
         tell_run(api, answer, &due->runs[i]);
     const struct answer_line judged = {.at_ms = due->at_ms, .node = due->judge};

@@ -4,8 +4,10 @@
 #include "crdt/directory_node.h"
 #include "crdt/stamp.h"
 #include "crdt/table.h"
+#include "node/core/calendar/text/phrase.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/story.h"
 #include "node/core/ledger/known.h"
 #include "node/core/ledger/occurrence.h"
 #include "node/core/run/runs.h"
@@ -40,6 +42,51 @@ static bool is_mine(const struct schedule *schedule, const struct job *job, cons
            was_there(schedule, job, order);
 }
 
+// What is too long ends in dots, between two letters.
+static void cut_text(char text[ORDERS_TEXT_ROOM])
+{
+    const size_t most = ORDERS_TEXT_ROOM - sizeof "...";
+    if (strlen(text) <= most)
+        return;
+    text[most] = 0;
+    name_trim(text);
+    memcpy(text + strlen(text), "...", sizeof "...");
+}
+
+void orders_describe(const struct self *self, const struct table_order *row, char ret_text[ORDERS_TEXT_ROOM])
+{
+    const struct order *order = &row->order;
+    const struct node_id signer = table_record_signer(row->record);
+    const struct authority_log_operator *by = authority_log_find_operator(&self->authority, &signer);
+    struct phrase phrase;
+    phrase_init(&phrase, ret_text, ORDERS_TEXT_ROOM);
+    phrase_add(&phrase, ORDERS_TEXT_START "%s", by ? by->name : "an unknown operator");
+    for (size_t i = 0; i < order->variable_count; i++)
+        phrase_add(&phrase, "%s %.*s", i ? "" : "; variables:", (int)strcspn(order->variables[i], "="),
+                   order->variables[i]);
+    if (order->has_arguments)
+        phrase_add(&phrase, order->argument_count ? "; arguments:" : "; no arguments");
+    for (size_t i = 0; i < order->argument_count; i++) {
+        const char *word = order->arguments[i], *quote = !word[0] || strpbrk(word, " \t\n") ? "'" : "";
+        phrase_add(&phrase, " %s%s%s", quote, word, quote);
+    }
+    cut_text(ret_text);
+}
+
+// The story outlasts the order, which is forgotten after a day.
+static void run_now(struct schedule *schedule, struct job *job, const struct table_order *row)
+{
+    const struct known_key key = {.trigger = OCCURRENCE_ORDER,
+                                  .target = jobs_target(schedule->jobs, job),
+                                  .cause = row->record->id.hash};
+    char text[ORDERS_TEXT_ROOM];
+    if (!known_find(&job->known, &key) && !schedule_is_waiting(job, &key)) {
+        orders_describe(schedule->self, row, text);
+        story_add(schedule->self, job, &key, "%s", text);
+    }
+    schedule_order(schedule, job, &key.cause, row->order.not_before_ms);
+}
+
 void orders_follow(struct schedule *schedule, const struct table_order *row)
 {
     const struct order *order = &row->order;
@@ -59,7 +106,7 @@ void orders_follow(struct schedule *schedule, const struct table_order *row)
         if (order->from_ms)
             backfill_order(schedule, job, &row->record->id.hash, order);
         else
-            schedule_order(schedule, job, &row->record->id.hash, order->not_before_ms);
+            run_now(schedule, job, row);
     }
 }
 

@@ -8,6 +8,7 @@
 #define NODE_CORE_TRIGGER_ORDERS_H
 
 struct schedule;
+struct self;
 struct table_order;
 
 // Does what the order says, if that is for this node and there is time for it.
@@ -16,5 +17,10 @@ void orders_follow(struct schedule *schedule, const struct table_order *order);
 void orders_take_up(struct schedule *schedule, const char *job);
 // Closes what nobody took up in time; each second.
 void orders_tick(struct schedule *schedule);
+
+enum { ORDERS_TEXT_ROOM = 240 };
+#define ORDERS_TEXT_START "ordered by "
+// "ordered by ann; variables: MODE; arguments: -v /srv". Values of variables are left out.
+void orders_describe(const struct self *self, const struct table_order *row, char ret_text[ORDERS_TEXT_ROOM]);
 
 #endif

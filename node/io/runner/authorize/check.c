@@ -137,22 +137,6 @@ static int judge_definition(struct check *check)
     return check_permission(check, "", &check->entry->signer, &request);
 }
 
-static int judge_order(struct check *check)
-{
-    if (!check_is_order(check) && !check_is_backfill(check))
-        return 0;
-    if (!check->order)
-        return check_need(check, &check->start->cause_record);
-    const struct order *order = &check->order->order;
-    const struct permission_request request = {.record = &check->order->id,
-                                               .action = SCOPE_TRIGGER,
-                                               .namespace_name = order->namespace_name,
-                                               .labels = &check->self->labels,
-                                               .stamp = order->stamp,
-                                               .authority_number = order->authority_number};
-    return check_permission(check, "order: ", &check->order->signer, &request);
-}
-
 // Who is not root runs jobs as itself only. As root a user nobody knows is the start's failure, not a denial.
 static int judge_user(struct check *check)
 {
@@ -178,7 +162,7 @@ static int rule_permission(struct check *check)
         return check_deny(check, "this node is revoked");
     int outcome = judge_definition(check);
     if (outcome == 0)
-        outcome = judge_order(check);
+        outcome = check_order(check);
     for (size_t i = 0; outcome == 0 && i < COUNT_OF(check->world->policies); i++)
         if (!policy_allows(check->world->policies[i], &check->definition, &check->reason))
             outcome = CHECK_DENIED;

@@ -117,6 +117,8 @@ uint64_t check_period_ns(const struct definition_trigger *trigger);
 uint64_t check_paid_ns(const struct check *check, const struct definition_trigger *trigger);
 // What a right clock shows, by what START says of ours; only intervals may go by that.
 int64_t check_wall_ms(const struct check *check);
+// Rule 2 for an order, if it is one. From then on `definition` has the command as ordered; check_order.c
+int check_order(struct check *check);
 int check_due(struct check *check); // rule 4; check_due.c
 // Rule 4 for a trigger without a calendar; check_happening.c
 int check_happening(struct check *check, const struct definition_trigger *trigger);

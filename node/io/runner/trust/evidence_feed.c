@@ -194,17 +194,23 @@ static bool is_target(const struct evidence *evidence, const struct order *order
 static int feed_order(struct feeding *feeding, const struct floors_signed *by)
 {
     struct shown_order item = {.id = by->id, .signer = by->signer};
-    if (order_decode(feeding->envelope.body, &feeding->arena, &item.order) != 0)
+    struct order *order = &item.order;
+    if (order_decode(feeding->envelope.body, &item.arena, order) != 0) {
+        arena_deinit(&item.arena);
         return refuse(feeding, "the order is malformed");
-    const struct permission_request request = {.action = SCOPE_TRIGGER,
-                                               .namespace_name = item.order.namespace_name,
-                                               .stamp = item.order.stamp,
-                                               .authority_number = item.order.authority_number};
-    item.is_for_me = is_target(feeding->evidence, &item.order);
-    item.order.targets = NULL;
-    item.order.target_count = 0;
-    if (is_permitted(feeding, request) && item.order.action == ORDER_RUN)
+    }
+    const struct permission_request request =
+        permission_order_request(order->namespace_name, order->user, order->stamp, order->authority_number);
+    item.is_for_me = is_target(feeding->evidence, order);
+    order->targets = NULL;
+    order->target_count = 0;
+    if (!order_changes_command(order)) { // thousands may be kept, and nothing of this one lies there
+        arena_deinit(&item.arena);
+        item.arena = (struct arena){0};
+    }
+    if (is_permitted(feeding, request) && order->action == ORDER_RUN)
         shown_add_order(&feeding->evidence->shown, &item);
+    arena_deinit(&item.arena);
     return 0;
 }
 

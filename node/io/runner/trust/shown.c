@@ -12,6 +12,8 @@ static void cause_deinit(struct shown_cause *cause)
 
 void shown_deinit(struct shown *shown)
 {
+    for (size_t i = 0; i < shown->order_count; i++)
+        arena_deinit(&shown->orders[i].arena);
     for (size_t i = 0; i < shown->event_count; i++)
         buffer_deinit(&shown->events[i].data);
     for (size_t i = 0; i < shown->cause_count; i++)
@@ -39,14 +41,19 @@ static struct shown_order *first_to_end(struct shown *shown)
     return first;
 }
 
-void shown_add_order(struct shown *shown, const struct shown_order *order)
+void shown_add_order(struct shown *shown, struct shown_order *order)
 {
+    struct shown_order *kept;
     if (shown_find_order(shown, &order->id))
         return;
-    if (shown->order_count >= SHOWN_ORDER_COUNT_MAX)
-        *first_to_end(shown) = *order;
-    else
-        *APPEND(shown->orders, shown->order_count, shown->order_capacity) = *order;
+    if (shown->order_count >= SHOWN_ORDER_COUNT_MAX) {
+        kept = first_to_end(shown);
+        arena_deinit(&kept->arena);
+    } else {
+        kept = APPEND(shown->orders, shown->order_count, shown->order_capacity);
+    }
+    *kept = *order;
+    order->arena = (struct arena){0};
 }
 
 const struct shown_event *shown_find_event(const struct shown *shown, const struct hash *id)

@@ -20,6 +20,7 @@ struct shown_order { // to run a job now
     struct hash id;
     struct node_id signer;
     struct order order; // without its targets
+    struct arena arena; // holds its arguments and variables
     bool is_for_me;     // it had none, or we are one
 };
 
@@ -60,7 +61,7 @@ const struct shown_order *shown_find_order(const struct shown *shown, const stru
 const struct shown_event *shown_find_event(const struct shown *shown, const struct hash *id);
 struct shown_cause *shown_find_cause(const struct shown *shown, const struct hash *cause);
 
-void shown_add_order(struct shown *shown, const struct shown_order *order);
+void shown_add_order(struct shown *shown, struct shown_order *order);       // takes the arena if it keeps it
 void shown_add_event(struct shown *shown, const struct shown_event *event); // copies the data
 void shown_add_end(struct shown *shown, const struct hash *cause, uint8_t place, const struct shown_end *end);
 

@@ -1,0 +1,118 @@
+#include "node/cli/agent/order_options.h"
+
+#include <string.h>
+
+#include "crdt/directory_node.h"
+#include "crdt/scope.h"
+#include "node/cli/agent/nodes.h"
+#include "node/cli/output/print.h"
+
+static int read_variables(const struct command_line *line, struct order_options *room, struct order *order)
+{
+    const char *text;
+    order->variables = room->variables;
+    for (size_t i = 0; (text = command_line_find_nth(line, "env", i)); i++) {
+        if (i == ORDER_VARIABLE_COUNT_MAX)
+            return print_usage("--env: an order holds at most %d variables; put the others into the job",
+                               ORDER_VARIABLE_COUNT_MAX);
+        room->variables[order->variable_count++] = text;
+        const char *problem = order_variable_problem(order, i);
+        if (problem)
+            return print_usage("--env: `%.*s` %s", (int)MIN_OF(strcspn(text, "="), (size_t)80), text,
+                               problem);
+    }
+    return COMMAND_DONE;
+}
+
+static bool are_texts(const char *const *words, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!name_is_text(bytes_of_text(words[i]), ORDER_WORDS_SIZE_MAX))
+            return false;
+    return true;
+}
+
+static int check_changes(const struct command_line *line, const struct order *order)
+{
+    if (command_line_has(line, "from"))
+        return print_usage(
+            "--from: past due times run as the job is defined; leave out --env and other arguments");
+    if (order->argument_count > ORDER_ARGUMENT_COUNT_MAX)
+        return print_usage("%zu arguments, and an order holds at most %d; hand them over in a file",
+                           order->argument_count, ORDER_ARGUMENT_COUNT_MAX);
+    if (order_words_size(order) > ORDER_WORDS_SIZE_MAX)
+        return print_usage(
+            "arguments and variables have %zu bytes, and an order holds at most %d; hand them over in a file",
+            order_words_size(order), ORDER_WORDS_SIZE_MAX);
+    if (!are_texts(order->arguments, order->argument_count) ||
+        !are_texts(order->variables, order->variable_count))
+        return print_usage("an argument or variable is not UTF-8 text; hand it over in a file");
+    return COMMAND_DONE;
+}
+
+static int read_changes(const struct command_line *line, const struct session *session,
+                        struct order_options *room, struct order *order)
+{
+    const struct definition *definition = &session->view.signed_.definition;
+    order->has_arguments = line->has_rest;
+    order->arguments = line->rest;
+    order->argument_count = line->rest_count;
+    int status = read_variables(line, room, order);
+    if (status != COMMAND_DONE || (!order->has_arguments && !order->variable_count))
+        return status;
+    memcpy(order->user, definition->user, sizeof order->user);
+    status = check_changes(line, order);
+    return status == COMMAND_DONE
+               ? sign_check(&session->signer, SCOPE_DEFINE, order->namespace_name, order->user)
+               : status;
+}
+
+static int check_node(const struct session *session, const struct directory_node *node)
+{
+    const struct definition *definition = &session->view.signed_.definition;
+    const struct authority_log_operator *by = session->signer.operator_;
+    const char *job = name_short_job(session->view.job);
+    if (node->is_revoked || node->has_lost_name)
+        return print_failure("--on %s: it is no member any more; `katydid members` lists those that are",
+                             node->name);
+    if (definition->node[0] && strcmp(definition->node, node->name) != 0)
+        return print_failure("--on %s: %s is pinned to %s; leave out --on to run it there", node->name, job,
+                             definition->node);
+    if (!labels_cover(&node->labels, &definition->where))
+        return print_failure("--on %s: it lacks labels that %s asks for; `katydid show %s` names them",
+                             node->name, job, job);
+    if (!definition->node[0] && definition->spread != DEFINITION_SPREAD_ALL)
+        return print_failure("--on %s: %s runs on the node that owns it; --on works for a job with --spread "
+                             "all, or pinned with --node %s",
+                             node->name, job, node->name);
+    if (!scope_has_node(&by->grants[by->grant_count - 1].scope, &node->labels))
+        return print_failure("--on %s: operator %s may only use machines with the labels of its scope",
+                             node->name, by->name);
+    return COMMAND_DONE;
+}
+
+// A pinned job needs no target, and without one the others can tell that its node was away.
+static int read_target(const char *text, struct session *session, struct order_options *room,
+                       struct order *order)
+{
+    const struct directory_node *node = NULL;
+    int status = nodes_load(session);
+    if (status == COMMAND_DONE)
+        status = nodes_find(session, text, &node);
+    if (status == COMMAND_DONE)
+        status = check_node(session, node);
+    if (status == COMMAND_DONE && !session->view.signed_.definition.node[0]) {
+        room->target = node->id;
+        order->targets = &room->target;
+        order->target_count = 1;
+    }
+    return status;
+}
+
+int order_options_read(const struct command_line *line, struct session *session, struct order_options *room,
+                       struct order *order)
+{
+    const char *node = command_line_find(line, "on");
+    int status = read_changes(line, session, room, order);
+    return status == COMMAND_DONE && node ? read_target(node, session, room, order) : status;
+}
