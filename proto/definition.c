@@ -247,6 +247,26 @@ static struct hash definition_hash(const char *tag, const struct definition *def
     return hash;
 }
 
+static const char *const NEED_LIMITS = "limits";
+
+void definition_note_needs(struct definition *definition)
+{
+    bool needs = definition->when.count || definition->demand.count || definition->max_parallel ||
+                 definition->memory_limit_bytes || definition->cpu_limit_milli || definition->process_limit ||
+                 definition->total_limit_ms || definition->pause_after || definition->success_codes ||
+                 definition->success_pattern || definition->failure_pattern;
+    definition->needs = needs ? &NEED_LIMITS : NULL;
+    definition->need_count = needs;
+}
+
+const char *definition_find_unmet_need(const struct definition *definition)
+{
+    for (size_t i = 0; i < definition->need_count; i++)
+        if (strcmp(definition->needs[i], NEED_LIMITS) != 0)
+            return definition->needs[i];
+    return NULL;
+}
+
 uint32_t definition_parallel_count(const struct definition *definition)
 {
     if (definition->max_parallel)

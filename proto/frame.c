@@ -97,11 +97,8 @@ static void end(struct wire *wire, struct frame *frame)
     wire_check(wire, frame->signal >= 0 && frame->signal <= SIGNAL_MAX);
 }
 
-// The journal of an earlier build holds ends without it.
 static void usage(struct wire *wire, struct frame *frame)
 {
-    if (!wire->out && wire_is_done(wire))
-        return;
     WIRE_NUMBER(wire, frame->written_bytes, 8);
     WIRE_NUMBER(wire, frame->frozen_ms, 8);
 }

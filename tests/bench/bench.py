@@ -1,6 +1,6 @@
 """What tools/bench prints: each figure of katydid beside the least that could do the same, measured in turns.
 
-    bench.py [--rounds N] [PART]...      parts: runs late next heap queue burst starts memory table idle successor
+    bench.py [--rounds N] [PART]...      parts: runs late next heap queue waiting burst starts memory table idle successor
 
 A round measures ours and bare right after each other, so both meet the same neighbours; the table has the
 medians of both, and as ratio the median of the ratios of the rounds. Nothing here fails because of a figure.
@@ -133,6 +133,11 @@ def measure_queue(table, rounds):
             for name in ("add", "next", "remove"):
                 table.add(f"  {name} p50, {what}", figures[f"{name}_ns"], None, "ns", "<= 2,000 ns")
             table.add(f"  a forecast, {what}", figures["forecast_us"], None, "us")
+
+
+def measure_waiting(table, _rounds):
+    for count in (10000, 100000):
+        tables.measure_waiting(table, count)
 
 
 # ---- real agents ----
@@ -343,7 +348,8 @@ def measure_successor(table, rounds):
 
 
 PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
-         "heap": measure_heap, "queue": measure_queue, "burst": measure_burst, "starts": measure_starts,
+         "heap": measure_heap, "queue": measure_queue, "waiting": measure_waiting,
+         "burst": measure_burst, "starts": measure_starts,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
          "successor": measure_successor}
 

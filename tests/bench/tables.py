@@ -90,7 +90,7 @@ def measure_waiting(table, count):
         before_mb = memory_of([node.network_process()])[1]
         doubts, until_s = 0, due_s + REST_SECONDS
         while time.time() < until_s:
-            doubts += control.count(other, "members_alive") != 2
+            doubts += control.count(other, "members") != 2
             time.sleep(0.1)
         assert control.count(node, "queued") == count
         added_mb = memory_of([node.network_process()])[1] - before_mb

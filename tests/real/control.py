@@ -87,13 +87,13 @@ class Client:
 
 
 def count(node, what):
-    """Members that live, as this node sees it, or jobs; 0 as long as its agent does not answer."""
+    """Members that live, as this node sees it, jobs, or runs that are queued; 0 as long as its agent does not answer."""
     try:
         client = Client(node)
     except OSError:
         return 0
     try:
-        here, number = field(1, STATUS) + field(15, 1), {"members": 10, "jobs": 13}[what]  # no other node is asked
+        here, number = field(1, STATUS) + field(15, 1), {"members": 10, "jobs": 13, "queued": 17}[what]  # no other node is asked
         return sum(fields(reply[10]).get(number, 0) for reply in client.replies(here) if 10 in reply)
     except EOFError:
         return 0

@@ -154,8 +154,9 @@ static void judge(const struct intake *intake, struct job *job)
     job->is_over = is_outside_term(intake, job);
     if (!table_job_is_runnable(job->row) || job->is_over)
         judge_signer(intake, job);
-    else if (definition->need_count > 0)
-        jobs_set_problem(job, "denied: it needs %.60s, which this version has not", definition->needs[0]);
+    else if (definition_find_unmet_need(definition))
+        jobs_set_problem(job, "denied: it needs %.60s, which this version has not",
+                         definition_find_unmet_need(definition));
     else if (cannot_be_counted(definition))
         jobs_set_problem(job, "denied: `count` counts due times, and the job has none");
     else if (definition->guarantee == DEFINITION_AT_MOST_ONCE)

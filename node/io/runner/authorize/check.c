@@ -105,8 +105,8 @@ static int rule_definition(struct check *check)
         return check_deny(check, "another definition of %s is in force", check->occurrence.job);
     if (floor_is_paused(floor, check->world->wall_ms))
         return check_deny(check, "%s is paused", check->occurrence.job);
-    if (definition->need_count)
-        return check_deny(check, "needs %s", definition->needs[0]);
+    if (definition_find_unmet_need(definition))
+        return check_deny(check, "needs %s", definition_find_unmet_need(definition));
     for (size_t i = 0; i < definition->trigger_count; i++)
         if (definition->triggers[i].kind > DEFINITION_FILE)
             return check_deny(check, "needs newer triggers");
