@@ -11,7 +11,7 @@ class FewFiles(story.Story):
         node = self.fleet.node("one")
         node.prefix = [*node.prefix, "prlimit", f"--nofile={OPEN_FILES}:{OPEN_FILES}"]
         node.init()
-        node.start()
+        node.start("--slots", "1024")
         names = [f"job{number}" for number in range(JOBS)]
         for name in names:
             node.add(name, "--every", "30d", "--", "sleep", "4")

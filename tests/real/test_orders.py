@@ -29,6 +29,8 @@ class Orders(story.Story):
         one.add("nowhere", "--event", "deploy", "--where", "site=none", "--", "true")
         one.add("away", "--event", "deploy", "--node", "two", "--", "true")
         two.stop()
+        # Until then it may be the keeper that is to give the outcome.
+        fleet.wait_until(lambda: one.status()["members"]["dead"] == 1, 30, "two is dead")
         rows = lambda job: one.runs(job, status=None)
         for job in ("nowhere", "away"):
             fleet.wait_until(lambda job=job: f"job {job}: no eligible node" in " ".join(one.status()["problems"]), 30, "it stands still")

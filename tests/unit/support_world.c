@@ -228,9 +228,14 @@ static void start_agent(struct support_world *world)
     world->agent.process = fork();
     if (world->agent.process == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
+        signal(SIGCHLD, SIG_IGN);
         for (;;) {
             int socket = accept(listening, NULL, NULL);
-            serve_client(world, socket);
+            if (fork() == 0) { // a command may have two connections
+                prctl(PR_SET_PDEATHSIG, SIGKILL);
+                serve_client(world, socket);
+                _exit(0);
+            }
             close(socket);
         }
     }

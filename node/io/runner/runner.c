@@ -106,10 +106,10 @@ static int open_all(struct runner *runner)
     int r = descendants_adopt();
     if (r != 0)
         return fail("child subreaper", strerror(-r));
-    cage_open_house(&runner->processes.house, runner->dir.runner);
     status = open_state(runner);
     if (status != 0)
         return status;
+    cage_open_house(&runner->processes.house, runner->dir.runner);
     runner->control = agent_dir_listen(&runner->dir);
     if (runner->control < 0)
         return fail("DIR/control", strerror(-runner->control));
