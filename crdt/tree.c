@@ -96,12 +96,16 @@ static struct tree_node *balanced(struct tree_node *node)
     return node;
 }
 
+// What hangs at the last link is right already. Above a subtree that is as high as before nothing changes,
+// and each node that is looked at may be a miss of the cache.
 static void balance_path(struct path *path)
 {
-    while (path->count) {
-        struct tree_node **link = path->links[--path->count];
-        if (*link)
-            *link = balanced(*link);
+    for (size_t at = path->count - 1; at-- > 0;) {
+        struct tree_node **link = path->links[at];
+        int height = (*link)->height;
+        *link = balanced(*link);
+        if ((*link)->height == height)
+            return;
     }
 }
 
@@ -157,6 +161,7 @@ void *tree_remove(struct tree *tree, const void *key)
         *next = follower->right;
         follower->left = gone->left;
         follower->right = gone->right;
+        follower->height = gone->height;
         *link = follower;
         path.links[place] = &follower->right; // was gone's own link
     } else {
