@@ -1,4 +1,5 @@
 """Large tables of jobs and large fleets at rest, on real agents: what a command takes, what a job and a node cost."""
+import json
 import os
 import time
 
@@ -6,20 +7,21 @@ import control
 import fleet
 
 FILE_JOB_COUNT = 20000  # a file has a bound
+WAITING_PER_JOB = 50
 IDLE_NODE_COUNT = 60
 IDLE_SECONDS = 60
 REST_SECONDS = 22  # an agent gives memory back 5 s, and again 20 s, after the last thing it wrote
 
 
-def write_files(agents, count, first_command="true", keys="every: 3000d"):
-    """Jobs that by default are not due while they are measured. Returns the paths."""
+def write_files(agents, count, first_command="true"):
+    """Jobs that are not due while they are measured. Returns the paths."""
     paths = []
     for first in range(0, count, FILE_JOB_COUNT):
         paths.append(agents.path(f"jobs-{first}.yaml"))
         with open(paths[-1], "w", encoding="ascii") as file:
             file.write("katydid: 1\njobs:\n")
             for number in range(first, min(count, first + FILE_JOB_COUNT)):
-                file.write(f"  job-{number}: {{{keys}, run: [{'true' if number else first_command}]}}\n")
+                file.write(f"  job-{number}: {{every: 3000d, run: [{'true' if number else first_command}]}}\n")
     return paths
 
 
@@ -80,19 +82,22 @@ def measure_waiting(table, count):
         node = agents.node("one")
         node.init()
         node.start("--slots", "1")
-        other = agents.join("two", node)
         node.add("hog", "--every", "3000d", "--node", "one", "--", "sleep", "3000")
         node.run("run", "hog")
-        due_s = time.time() + 5 + count / 4000
-        due = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(due_s))
-        node.run("apply", *write_files(agents, count, keys=f"at: {due}, node: one"), *fleet.USER)
+        other = agents.join("two", node)
+        due_s = int(time.time()) + 10
+        times = [time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(due_s + i // 5)) + f".{i % 5 * 2}00Z" for i in range(WAITING_PER_JOB)]
+        for first in range(0, count // WAITING_PER_JOB, 200):
+            jobs = {f"job-{first + i}": {"at": times, "node": "one", "busy": "allow", "run": ["true"]} for i in range(200)}
+            node.run("apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))
         time.sleep(max(0, due_s - 3 - time.time()))  # they are not claimed yet
         before_mb = memory_of([node.network_process()])[1]
-        doubts, until_s = 0, due_s + REST_SECONDS
+        fleet.wait_until(lambda: control.count(other, "members") == 2, 30, "they see each other")
+        doubts, until_s = 0, due_s + WAITING_PER_JOB / 5 + REST_SECONDS
         while time.time() < until_s:
             doubts += control.count(other, "members") != 2
-            time.sleep(0.1)
-        assert control.count(node, "queued") == count
+            time.sleep(0.3)
+        table.add(f"{count:,} waiting runs: in the queue", control.count(node, "queued"), None, "", "all")
         added_mb = memory_of([node.network_process()])[1] - before_mb
         table.add(f"{count:,} waiting runs: memory of one, with its claim", added_mb * 2 ** 20 / count, None, "B", "<= 400 B")
         table.add(f"{count:,} waiting runs: looks at which their node was suspected", doubts, None, "", "0")

@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -153,6 +154,23 @@ static void a_machine_that_runs_all_it_can_starts_no_more(void **state)
     assert_string_equal(room->runs.items[0]->job, "main/backup");
 }
 
+static void more_jobs_than_a_step_can_wake_stay_due(void **state)
+{
+    (void)state;
+    char name[16];
+    for (int i = 0; i <= SCHEDULE_STEP_JOBS; i++) {
+        snprintf(name, sizeof name, "job-%d", i);
+        struct definition definition = support_definition(name);
+        definition.triggers = &every_minute;
+        schedule_job(&room->schedule, support_room_job(room, &definition));
+    }
+    support_room_pass(room, MINUTE_MS);
+    schedule_run_due(&room->schedule);
+    assert_int_equal(room->jobs.queue.waiting_count, SCHEDULE_STEP_JOBS);
+    schedule_run_due(&room->schedule);
+    assert_int_equal(room->jobs.queue.waiting_count, SCHEDULE_STEP_JOBS + 1);
+}
+
 static void what_waited_too_long_for_the_machine_is_given_up(void **state)
 {
     (void)state;
@@ -222,6 +240,7 @@ int main(void)
         SUPPORT_ROOM_TEST(a_block_ends_where_a_blackout_begins),
         SUPPORT_ROOM_TEST(a_block_leaves_out_what_somebody_else_has_claimed),
         SUPPORT_ROOM_TEST(a_machine_that_runs_all_it_can_starts_no_more),
+        SUPPORT_ROOM_TEST(more_jobs_than_a_step_can_wake_stay_due),
         SUPPORT_ROOM_TEST(what_waited_too_long_for_the_machine_is_given_up),
         SUPPORT_ROOM_TEST(an_order_starts_once_however_often_it_is_told),
         SUPPORT_ROOM_TEST(to_cancel_spares_what_is_not_due_yet),

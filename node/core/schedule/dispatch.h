@@ -1,8 +1,8 @@
 // dispatch.h - the dispatcher: carries out the moves of the run queue (queue/queue.h).
 //
-// It is the last to act in a step, so all that became due or ended at one instant is in the queue before the
-// discipline chooses. That is this node's own if it was started with one, else the one that the fleet's root
-// key set last, else the default.
+// It is the last to act in a step, so what became due (up to SCHEDULE_STEP_JOBS jobs) or ended at one instant
+// is in the queue before the discipline chooses. That is this node's own if it was started with one, else the
+// one that the fleet's root key set last, else the default.
 #ifndef NODE_CORE_SCHEDULE_DISPATCH_H
 #define NODE_CORE_SCHEDULE_DISPATCH_H
 

@@ -28,7 +28,9 @@
 void schedule_run_due(struct schedule *schedule)
 {
     struct heap_entry first;
-    while (heap_first(&schedule->jobs->due, &first) && first.due_ms <= schedule->self->wall_ms) {
+    for (int i = 0; i < SCHEDULE_STEP_JOBS; i++) {
+        if (!heap_first(&schedule->jobs->due, &first) || first.due_ms > schedule->self->wall_ms)
+            return;
         struct job *job = schedule->jobs->by_index[first.index];
         assert(job); // who is forgotten leaves the heap
         heap_remove(&schedule->jobs->due, first.index);

@@ -35,7 +35,8 @@ struct self_pause_reading;
 enum {
     SCHEDULE_AHEAD_MS = 2000,              // a claim is written this long before its due time
     SCHEDULE_LATE_MS = START_TIME_LATE_MS, // a start later than this needs catch_up
-    SCHEDULE_QUEUE_MAX = 256, // due times of one job in waiting; beyond it they are skipped, or missed
+    SCHEDULE_STEP_JOBS = 1024, // woken in one step, so that the others hear of this node meanwhile
+    SCHEDULE_QUEUE_MAX = 256,  // due times of one job in waiting; beyond it they are skipped, or missed
 };
 
 struct schedule {
@@ -67,7 +68,7 @@ bool schedule_waits_for_nothing(const struct schedule *schedule, const struct jo
 bool schedule_is_too_late(const struct schedule *schedule, const struct job *job, const struct known_key *key,
                           enum frame_cause cause, uint32_t attempt);
 
-// Wakes every job whose time has come.
+// Wakes the jobs whose time has come; those beyond SCHEDULE_STEP_JOBS stay due for the next step.
 void schedule_run_due(struct schedule *schedule);
 // Something about the job changed: decide anew when it wants to be woken. What is due by now starts at the
 // end of this step, so that a pause that came along with the definition is known by then.
