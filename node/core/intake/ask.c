@@ -69,6 +69,13 @@ static bool find_owner(struct intake *intake, const struct answer *answer, struc
     return true;
 }
 
+// A build without a queue tells no capacity, and would take the question for malformed.
+static bool understands(const struct intake *intake, const struct message_ask *ask, const struct node_id *id)
+{
+    const struct resources *capacity = fleet_capacity(intake->fleet, id);
+    return ask->kind != MESSAGE_ASK_QUEUE || (capacity && capacity->count);
+}
+
 // Or `only` these, where there are some.
 static size_t ask_all(struct intake *intake, struct answer *answer, const struct message_ask *ask,
                       const struct node_id *only, size_t only_count)
@@ -82,7 +89,7 @@ static size_t ask_all(struct intake *intake, struct answer *answer, const struct
         if (node_id_equal(&node->id, &intake->self->id) || node->is_revoked || state == FLEET_LEFT ||
             (only_count && !node_id_is_among(&node->id, only, only_count)))
             continue;
-        if (state == FLEET_DEAD || state == FLEET_UNHEARD) {
+        if (state == FLEET_DEAD || state == FLEET_UNHEARD || !understands(intake, ask, &node->id)) {
             if ((only_count && ask->kind == MESSAGE_ASK_QUEUE) ||
                 may_know_more(intake, answer->job, &node->id))
                 answer_unreachable(answer, node->name);
