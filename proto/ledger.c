@@ -212,6 +212,8 @@ static void ledger_write_result(const void *in, struct arena *room, void *messag
     const struct ledger_result *result = in;
     Katydid__Ledger__Result *out = message;
     (void)room;
+    if (memcmp(&result->usage, &(struct ledger_usage){0}, sizeof result->usage) == 0)
+        out->usage = NULL;
     out->n_late_ms = out->n_took_ms = result->count > 1 ? result->count - 1 : 0;
     out->late_ms = (uint32_t *)(uintptr_t)result->late_ms; // packing only reads
     out->took_ms = (uint32_t *)(uintptr_t)result->took_ms;

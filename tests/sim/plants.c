@@ -86,7 +86,7 @@ const struct plant plants[] = {
     [RECORDS_ARE_DROPPED - 1] = {"dropped", 2, "some nodes drop some records of others", .is_slow = false},
     [PAUSES_ARE_NOT_SEEN - 1] = {"pause", 3, "pauses are not looked at", .is_slow = false},
     [ORDERS_ARE_REPEATED - 1] = {"order", 4, "an order is carried out whenever its job is looked at",
-                                 .is_slow = false},
+                                 .is_slow = true},
     [DUE_TIMES_ARE_OFF - 1] = {"due", 4, "due times are a millisecond late", .is_slow = false},
     [STARTS_ARE_EARLY - 1] = {"early", 4, "starts come before their due time", .is_slow = false},
     [OUTCOMES_ARE_LOW - 1] = {"low", 5, "the outcome is that of the attempt before the last",

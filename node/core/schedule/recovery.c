@@ -215,7 +215,6 @@ static void claim_again(struct schedule *schedule, struct job *job, const struct
         pending.start_ms = plan->queued_ms;
         pending.cause = FRAME_QUEUED;
     }
-    known_find(&job->known, &plan->key)->queued_ms = 0;
     schedule_attempt(schedule, job, &pending);
 }
 
@@ -237,6 +236,8 @@ static void carry_out(struct schedule *schedule, struct job *job, const struct k
     if (!plan->open)
         story_add(schedule->self, job, &plan->key, "attempt %u will follow attempt %u, which was %s",
                   plan->attempt, ended->number, ledger_status_text(ended->status));
+    if (due->queued_ms) // it counts for this claim alone
+        known_find(&job->known, &plan->key)->queued_ms = 0;
     claim_again(schedule, job, plan);
 }
 
