@@ -170,6 +170,8 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, definition->argument_count == 0 || *definition->argv[0]);
     codec_check(codec, !definition->event_input || !definition->standard_input);
     codec_check(codec, !definition->retry_is_linear || !definition->retry_growth_milli);
+    codec_check(codec, parts_are_valid(&definition->parts));
+    codec_check(codec, !definition->parts.kind || definition->spread == DEFINITION_SPREAD_ONE);
     definition_check_environment(codec, definition);
 }
 
@@ -231,6 +233,13 @@ static const struct codec_field FIELDS[] = {
     RESOURCES_ROW(65, struct definition, demand),
     CODEC_ANY(80, struct definition, retry_is_linear),
     CODEC_SPAN(81, struct definition, retry_jitter_ms),
+    CODEC_NUMBER(100, struct definition, parts.kind, 0, PARTS_ROLLING),
+    CODEC_NUMBER(101, struct definition, parts.count, 0, PARTS_COUNT_MAX),
+    CODEC_NUMBER(102, struct definition, parts.canary_count, 0, PARTS_COUNT_MAX),
+    CODEC_NUMBER(103, struct definition, parts.batch_count, 0, PARTS_COUNT_MAX),
+    CODEC_NUMBER(104, struct definition, parts.batch_percent, 0, 100),
+    CODEC_SPAN(105, struct definition, parts.wait_ms),
+    CODEC_NUMBER(106, struct definition, parts.failed_percent, 0, 100),
 };
 static const struct codec_record DEFINITION = {
     CODEC_ROWS(FIELDS, struct definition), .descriptor = &katydid__definition__definition__descriptor,
@@ -247,22 +256,23 @@ static struct hash definition_hash(const char *tag, const struct definition *def
     return hash;
 }
 
-static const char *const NEED_LIMITS = "limits";
+static const char *const NEEDS[] = {"limits", "placement"}; // a build that has one has those before it
 
 void definition_note_needs(struct definition *definition)
 {
-    bool needs = definition->when.count || definition->demand.count || definition->max_parallel ||
+    bool needs_placement = definition->parts.kind || definition->retry_on;
+    bool needs_limits = definition->when.count || definition->demand.count || definition->max_parallel ||
                  definition->memory_limit_bytes || definition->cpu_limit_milli || definition->process_limit ||
                  definition->total_limit_ms || definition->pause_after || definition->success_codes ||
                  definition->success_pattern || definition->failure_pattern;
-    definition->needs = needs ? &NEED_LIMITS : NULL;
-    definition->need_count = needs;
+    definition->needs = needs_placement ? &NEEDS[1] : needs_limits ? &NEEDS[0] : NULL;
+    definition->need_count = definition->needs != NULL;
 }
 
 const char *definition_find_unmet_need(const struct definition *definition)
 {
     for (size_t i = 0; i < definition->need_count; i++)
-        if (strcmp(definition->needs[i], NEED_LIMITS) != 0)
+        if (strcmp(definition->needs[i], NEEDS[0]) != 0 && strcmp(definition->needs[i], NEEDS[1]) != 0)
             return definition->needs[i];
     return NULL;
 }
@@ -308,6 +318,7 @@ struct hash definition_schedule(const struct definition *definition)
         .blackouts = definition->blackouts,
         .blackout_count = definition->blackout_count,
         .spread = definition->spread,
+        .parts = {.kind = definition->parts.kind, .count = definition->parts.count},
     };
     return definition_hash("katydid-schedule-1", &schedule);
 }

@@ -9,6 +9,7 @@
 #include "proto/authority.h"
 #include "proto/conditions.h"
 #include "proto/definition_options.h"
+#include "proto/parts.h"
 #include "proto/resources.h"
 
 enum definition_trigger_kind {
@@ -150,6 +151,7 @@ struct definition {
     struct conditions when;
     struct labels where;
     struct resources demand;
+    struct parts parts; // with any, `spread` is DEFINITION_SPREAD_ONE: the job has one owner
     enum definition_guarantee guarantee;
     uint32_t retry_times; // <= LIMIT_RETRY_COUNT_MAX
     uint64_t retry_delay_ms;

@@ -28,6 +28,7 @@ enum definition_busy {
     DEFINITION_BUSY_SKIP,
 };
 enum definition_on_lost { DEFINITION_ON_LOST_RERUN, DEFINITION_ON_LOST_REPORT };
+enum definition_retry_on { DEFINITION_RETRY_ON_ANY, DEFINITION_RETRY_ON_OTHER };
 enum definition_ionice { DEFINITION_IONICE_NORMAL, DEFINITION_IONICE_LOW, DEFINITION_IONICE_IDLE };
 enum definition_preemptible {
     DEFINITION_PREEMPTIBLE_DEFAULT, // as the discipline of the queue has it
@@ -132,6 +133,9 @@ enum definition_preemptible {
     OPTION("retry-growth", "linear|FACTOR", false,                                                           \
            "each wait is one delay longer, or so many times as long")                                        \
     OPTION("retry-jitter", "DUR", false, "each wait is up to so much longer, alike on every node")           \
+    FIELD(92, WORD, retry_on, DEFINITION_RETRY_ON_OTHER, "retry_on", HOW, "retry-on", "any|other",           \
+          "other: on a node where it has not failed yet, if there is one (default any)",                     \
+          {"any", DEFINITION_RETRY_ON_ANY}, {"other", DEFINITION_RETRY_ON_OTHER})                            \
     FIELD(82, SPAN, total_limit_ms, LIMIT_PERIOD_MS_MAX, "total_limit", HOW, "total-limit", "DUR",           \
           "end it so long after it was due, with all waiting and all attempts", NO_WORDS)                    \
     FIELD(83, COUNT, pause_after, 50, "pause_after", HOW, "pause-after", "N",                                \

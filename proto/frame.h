@@ -19,6 +19,7 @@
 #include "proto/ids.h"
 #include "proto/ledger.h"
 #include "proto/limits.h"
+#include "proto/parts.h"
 #include "proto/member.h"
 
 enum {
@@ -91,7 +92,8 @@ enum {
 struct frame_start {
     struct hash definition; // record id
     uint16_t trigger;       // index in the definition, or FRAME_TRIGGER_ORDER
-    bool targeted;          // the occurrence's target is this node; else any node
+    bool targeted;          // the occurrence's target is this node; else any node, or
+    struct parts_place part; // this part of it, where its number is not 0
     int64_t due_ms;         // nominal; 0 for an order
     enum frame_cause cause;
     struct hash cause_record;   // of the order or event, or the hash of what happened; zero else
