@@ -34,12 +34,29 @@ static void run(struct wire *wire, struct frame *frame)
     WIRE_BYTES(wire, frame->run.b);
 }
 
+// One byte, and the numbers only where there are some: so journals from before there were parts read alike.
+static void target(struct wire *wire, struct frame_start *start)
+{
+    enum { ANY_NODE, THIS_NODE, NUMBERED };
+    struct parts_place *part = &start->part;
+    uint8_t kind = part->number ? NUMBERED : start->targeted ? THIS_NODE : ANY_NODE;
+    WIRE_NUMBER(wire, kind, 1);
+    wire_check(wire, kind <= NUMBERED);
+    if (!wire->out)
+        start->targeted = kind == THIS_NODE;
+    if (kind != NUMBERED)
+        return;
+    WIRE_NUMBER(wire, part->number, 2);
+    WIRE_NUMBER(wire, part->count, 2);
+    wire_check(wire, part->number && part->number <= part->count && part->count <= PARTS_COUNT_MAX);
+}
+
 static void start(struct wire *wire, struct frame *frame)
 {
     struct frame_start *start = &frame->start;
     WIRE_BYTES(wire, start->definition.b);
     WIRE_NUMBER(wire, start->trigger, 2);
-    wire_bool(wire, &start->targeted);
+    target(wire, start);
     wall(wire, &start->due_ms);
     WIRE_NUMBER(wire, start->cause, 1);
     WIRE_BYTES(wire, start->cause_record.b);

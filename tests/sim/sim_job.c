@@ -182,6 +182,8 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .retry_jitter_ms = job->retry_jitter_ms,
                                     .total_limit_ms = job->total_limit_ms,
                                     .pause_after = job->pause_after,
+                                    .parts = job->parts,
+                                    .retry_on = job->retry_on,
                                     .success_pattern = job->success_pattern,
                                     .failure_pattern = job->failure_pattern,
                                     .time_limit_ms = job->time_limit_ms,
@@ -297,7 +299,7 @@ struct sim_record sim_job_pause_until(struct sim *sim, const char *job, int64_t 
 struct sim_record sim_job_resume(struct sim *sim, const char *job, const struct hash *pause)
 {
     struct sim_name *name = get(sim, job);
-    if (!pause && !name->pause_count && name->job.pause_after)
+    if (!pause && !name->pause_count && (name->job.pause_after || name->job.parts.kind == PARTS_ROLLING))
         pause = &name->definition;
     if (pause)
         return sign_pause(sim, name, 0, pause, 1);

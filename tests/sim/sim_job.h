@@ -40,6 +40,8 @@ struct sim_job {
     enum definition_on_lost on_lost;
     struct conditions when;
     enum definition_spread spread;
+    struct parts parts;
+    enum definition_retry_on retry_on;
     const char *node;  // NULL: any
     const char *needs; // a feature; NULL: none
     uint32_t retry_times;

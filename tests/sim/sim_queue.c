@@ -37,7 +37,8 @@ void sim_queue_started(struct sim_node *node, const struct sim_run *run, const s
         sim_fail(node->sim, "%s starts %s, and then %llu slots and %llu gpus are taken", node->identity->name,
                  definition->name, (unsigned long long)slots, (unsigned long long)gpus);
     if (definition->max_parallel &&
-        !sim_rule(node->sim, SIM_RULE_PARALLEL, of_job <= definition->max_parallel))
+        !sim_rule(node->sim, SIM_RULE_PARALLEL,
+                  of_job <= definition->max_parallel * MAX_OF(definition->parts.count, 1U)))
         sim_fail(node->sim, "%s has %llu runs of %s", node->identity->name, (unsigned long long)of_job,
                  definition->name);
 }

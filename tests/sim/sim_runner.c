@@ -240,13 +240,16 @@ static struct verdict check_definition(const struct sim_runner *runner, const st
         return (struct verdict){2, "not permitted"};
     if (definition->node[0] && strcmp(definition->node, runner->node->identity->name) != 0)
         return (struct verdict){3, "not for this node"};
+    if (start->part.count != definition->parts.count ||
+        (definition->parts.kind == PARTS_ROLLING && !start->targeted))
+        return (struct verdict){3, "not one of its parts"};
     return (struct verdict){0, NULL};
 }
 
 // How late a due time may still start; DECISION 21.
 static int64_t lateness_ms(const struct frame_start *start, const struct definition *definition)
 {
-    if (start->cause == FRAME_QUEUED || start->cause == FRAME_RETRY)
+    if (start->cause == FRAME_QUEUED || start->cause == FRAME_RETRY || definition->parts.kind)
         return 24 * 3600 * 1000;
     int64_t window_ms = definition->catch_up == DEFINITION_CATCH_UP_NONE ? 0
                         : definition->catch_up_within_ms ? (int64_t)definition->catch_up_within_ms
@@ -312,13 +315,28 @@ static struct verdict check_due(const struct sim_runner *runner, const struct fr
     return (struct verdict){0, NULL};
 }
 
+static bool runs_due_time(const struct sim_runner *runner, const struct frame_start *start)
+{
+    for (size_t i = runner->open; i < runner->run_count; i++) {
+        const struct frame_start *other = &runner->runs[i]->start;
+        if (runner->runs[i]->state == SIM_RUN_LIVE && hash_equal(&other->definition, &start->definition) &&
+            other->trigger == start->trigger && other->due_ms == start->due_ms &&
+            hash_equal(&other->cause_record, &start->cause_record))
+            return true;
+    }
+    return false;
+}
+
 static struct verdict check_attempt(const struct sim_runner *runner, const struct frame_start *start,
                                     const struct definition *definition, const struct hash *occurrence)
 {
     if (start->attempt <= sim_runner_last_attempt(runner, occurrence, start->clock_offset_ms))
         return (struct verdict){5, "this attempt was made"};
-    if (start->attempt > 1 + definition->retry_times + RERUN_COUNT)
+    bool rolls = definition->parts.kind == PARTS_ROLLING;
+    if (start->attempt > (rolls ? LIMIT_ATTEMPT_MAX : 1 + definition->retry_times + RERUN_COUNT))
         return (struct verdict){5, "too many attempts"};
+    if (definition->parts.kind == PARTS_NODES && runs_due_time(runner, start))
+        return (struct verdict){5, "busy: another part of this due time is going on here"};
     return (struct verdict){0, NULL};
 }
 
@@ -340,7 +358,7 @@ static void judge(struct sim_runner *runner, const struct frame *frame, const st
         .life = definition->life,
         .schedule_version = start->trigger == FRAME_TRIGGER_ORDER ? 0 : definition->schedule_version,
         .trigger = start->trigger,
-        .target = start->targeted ? runner->node->identity->id : (struct node_id){{0}},
+        .target = start->targeted ? runner->node->identity->id : parts_target(start->part),
         .due_ms = start->due_ms,
         .cause = start->cause_record};
     name_join_job(definition->namespace_name, definition->name, occurrence.job);

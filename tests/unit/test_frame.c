@@ -154,6 +154,24 @@ static void numbers_out_of_range_are_malformed(void **state)
     assert_int_equal(decode_start(&bad), FRAME_MALFORMED);
 }
 
+static void a_part_travels_and_is_one_of_its_count(void **state)
+{
+    (void)state;
+    struct frame frame = full_frame(FRAME_RUNNING), decoded;
+    struct buffer out = {0};
+    frame.start.targeted = false;
+    frame.start.part = (struct parts_place){3, PARTS_COUNT_MAX};
+    frame_encode(&frame, &out);
+    assert_int_equal(frame_decode(buffer_view(&out), &decoded), 0);
+    assert_true(decoded.start.part.number == 3 && decoded.start.part.count == PARTS_COUNT_MAX);
+    assert_false(decoded.start.targeted);
+    buffer_deinit(&out);
+    frame.start.part = (struct parts_place){3, 2};
+    assert_int_equal(decode_start(&frame.start), FRAME_MALFORMED);
+    frame.start.part = (struct parts_place){3, PARTS_COUNT_MAX + 1};
+    assert_int_equal(decode_start(&frame.start), FRAME_MALFORMED);
+}
+
 static void unknown_kinds_and_giants_are_malformed(void **state)
 {
     (void)state;
@@ -197,6 +215,7 @@ int main(void)
         cmocka_unit_test(an_end_carries_each_of_its_fields),
         cmocka_unit_test(a_frame_cut_or_lengthened_is_malformed),
         cmocka_unit_test(numbers_out_of_range_are_malformed),
+        cmocka_unit_test(a_part_travels_and_is_one_of_its_count),
         cmocka_unit_test(unknown_kinds_and_giants_are_malformed),
         cmocka_unit_test(a_name_with_a_zero_byte_or_too_long_is_malformed),
     };

@@ -459,6 +459,86 @@ static void a_busy_job_runs_once_at_a_time_unless_it_may_overlap(void **state)
     support_attack_denied(runner, &start, 5, "busy: 64 of at most 64");
 }
 
+// --- parts -------------------------------------------------------------------
+
+static struct frame_start define_parts(struct support_runner *runner, const char *name, const char *text,
+                                       struct parts parts)
+{
+    struct definition definition = support_runner_definition(runner, name, text);
+    definition.parts = parts;
+    return support_attack_define(runner, &definition);
+}
+
+static void only_the_parts_of_the_definition_start_and_each_once(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = support_attack_define_plain(runner, "plain");
+    start.part = (struct parts_place){1, 2};
+    support_attack_denied(runner, &start, 3, "0 numbered parts");
+    start = define_parts(runner, "job", "echo $KATYDID_SHARD/$KATYDID_SHARDS",
+                         (struct parts){.kind = PARTS_SHARDS, .count = 3});
+    support_attack_denied(runner, &start, 3, "3 numbered parts"); // the whole
+    start.part = (struct parts_place){4, 4};
+    support_attack_denied(runner, &start, 3, "not 4");
+    start.part = (struct parts_place){3, 3};
+    support_runner_run(runner, &start);
+    struct buffer output = support_runner_output(runner);
+    assert_true(bytes_equal(buffer_view(&output), bytes_of_text("2/3\n")));
+    buffer_deinit(&output);
+    assert_int_equal(support_runner_wait(runner, 1u << FRAME_ENDED)->start.part.number, 3);
+    support_attack_denied(runner, &start, 5, "has started");
+
+    struct order order = some_order("job");
+    start = order_start(runner, &order, &start.definition);
+    support_attack_denied(runner, &start, 3, "3 numbered parts");
+    for (start.part = (struct parts_place){1, 3}; start.part.number <= 3; start.part.number++) {
+        support_attack_started(runner, &start);
+        support_attack_denied(runner, &start, 5, "has started");
+    }
+}
+
+static void shards_run_side_by_side_and_parts_for_several_nodes_do_not(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start =
+        define_parts(runner, "shards", "sleep 60", (struct parts){.kind = PARTS_SHARDS, .count = 2});
+    for (start.part = (struct parts_place){1, 2}; start.part.number <= 2; start.part.number++)
+        support_runner_run(runner, &start);
+    start.part.number = 1;
+    start.due_ms -= 1000;
+    support_attack_denied(runner, &start, 5, "busy: 2 of at most 2");
+    start = define_parts(runner, "nodes", "sleep 60", (struct parts){.kind = PARTS_NODES, .count = 2});
+    start.part = (struct parts_place){1, 2};
+    struct run_id run = support_runner_run(runner, &start);
+    start.part.number = 2;
+    support_attack_denied(runner, &start, 5, "another part");
+
+    support_runner_stop(runner, SIGKILL);
+    support_runner_start(runner);
+    const struct frame *lost;
+    do
+        lost = support_runner_wait(runner, 1u << FRAME_ENDED);
+    while (!run_id_equal(&lost->run, &run));
+    assert_true(lost->start.part.number == 1 && lost->start.part.count == 2);
+}
+
+static void a_rollout_names_its_node_and_may_come_late_and_often(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define_parts(runner, "job", "true", (struct parts){.kind = PARTS_ROLLING});
+    support_attack_denied(runner, &start, 3, "rolls");
+    struct order order = some_order("job");
+    order.not_before_ms -= CHECK_DAY_MS;
+    order.not_after_ms = clock_wall_ms() - 23 * CHECK_HOUR_MS;
+    start = order_start(runner, &order, &start.definition);
+    start.targeted = true;
+    support_attack_started(runner, &start);
+    start.attempt = LIMIT_ATTEMPT_MAX;
+    support_attack_started(runner, &start);
+    start.attempt++;
+    support_attack_denied(runner, &start, 5, "at most 64");
+}
+
 int main(int argc, char **argv)
 {
     if (support_runner_relay(argc, argv))
@@ -479,6 +559,9 @@ int main(int argc, char **argv)
         TEST(an_order_runs_once_for_its_job_its_nodes_and_its_window),
         TEST(the_same_occurrence_twice_and_attempt_99),
         TEST(a_busy_job_runs_once_at_a_time_unless_it_may_overlap),
+        TEST(only_the_parts_of_the_definition_start_and_each_once),
+        TEST(shards_run_side_by_side_and_parts_for_several_nodes_do_not),
+        TEST(a_rollout_names_its_node_and_may_come_late_and_often),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

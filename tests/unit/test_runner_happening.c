@@ -271,6 +271,21 @@ static void more_events_than_an_hour_may_have(void **state)
     support_attack_denied(runner, &start, 5, "within an hour");
 }
 
+static void the_shards_of_an_event_count_as_one_start(void **state)
+{
+    struct support_runner *runner = *state;
+    struct definition definition = support_runner_definition(runner, "sharded", "true");
+    definition.triggers = &LISTENS;
+    definition.parts = (struct parts){.kind = PARTS_SHARDS, .count = 100};
+    struct frame_start start = support_attack_define(runner, &definition);
+    struct event_record event = deploy_event("deploy");
+    start.due_ms = 0;
+    start.cause = FRAME_EVENT;
+    start.cause_record = show(runner, &runner->alice, &event);
+    for (start.part = (struct parts_place){1, 100}; start.part.number <= 100; start.part.number++)
+        support_attack_started(runner, &start);
+}
+
 // --- members -----------------------------------------------------------------
 
 static void a_change_of_members_the_job_does_not_wait_for(void **state)
@@ -309,6 +324,7 @@ int main(int argc, char **argv)
         TEST(an_event_of_somebody_who_may_not),
         TEST(an_event_of_a_node_where_nodes_are_listened_to),
         TEST(more_events_than_an_hour_may_have),
+        TEST(the_shards_of_an_event_count_as_one_start),
         TEST(a_change_of_members_the_job_does_not_wait_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

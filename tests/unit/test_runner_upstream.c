@@ -116,6 +116,17 @@ static void a_cause_that_the_end_does_not_make(void **state)
     support_attack_denied(runner, &start, 4, "another cause");
 }
 
+static void the_end_of_a_shard(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    struct ledger_result result = end_of("main/up", support_runner_due(), LEDGER_OK);
+    result.occurrence.target = parts_target((struct parts_place){2, 8});
+    start.cause_record = occurrence_of(&result);
+    assert_false(show(runner, &runner->node, &result, &start.cause_record, 0));
+    assert_needed(runner, &start);
+}
+
 static void an_end_that_no_node_signed(void **state)
 {
     struct support_runner *runner = *state;
@@ -202,6 +213,7 @@ int main(int argc, char **argv)
         TEST(an_end_that_was_not_shown),
         TEST(an_end_of_another_job_or_with_another_outcome),
         TEST(a_cause_that_the_end_does_not_make),
+        TEST(the_end_of_a_shard),
         TEST(an_end_that_no_node_signed),
         TEST(an_end_too_old_or_of_before_the_schedule),
         TEST(the_same_end_twice),

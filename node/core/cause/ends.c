@@ -150,12 +150,12 @@ static void add_item(struct causes *causes, const struct event_row *row, const s
     ends->size += item->envelope.size;
 }
 
-// A failure that is to be tried again is not the end of it.
+// A failure that is to be tried again is not the end of it. Parts are tried again, their whole is not.
 static bool is_final(const struct causes *causes, const struct ends_item *item)
 {
     const struct job *job = jobs_find(causes->jobs, item->occurrence.job);
     const struct definition *definition = job ? jobs_definition(causes->jobs, job) : NULL;
-    return !item->attempt || item->end.status == LEDGER_OK || !definition ||
+    return !item->attempt || item->end.status == LEDGER_OK || !definition || definition->parts.kind ||
            !retry_is_wanted(definition, item->attempt, item->end.status);
 }
 
@@ -179,6 +179,16 @@ static void tell_not_due(struct causes *causes, const struct ends_item *shape)
     }
 }
 
+// Others come after the whole of a due time.
+static bool is_part(const struct causes *causes, const struct ledger_occurrence *occurrence)
+{
+    if (node_id_is_zero(&occurrence->target))
+        return false;
+    const struct job *job = jobs_find(causes->jobs, occurrence->job);
+    const struct definition *definition = job ? jobs_definition(causes->jobs, job) : NULL;
+    return parts_place_of(&occurrence->target).number || (definition && definition->parts.kind);
+}
+
 void ends_note(struct causes *causes, const struct event_row *row)
 {
     bool is_result = row->kind == EVENT_ROW_RESULT, is_awaited = false;
@@ -190,6 +200,8 @@ void ends_note(struct causes *causes, const struct event_row *row)
                                     .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0};
     bool of_hook = is_hook(causes, shape.occurrence.job);
     ends_renew_followers(causes);
+    if (!causes->ends.follower_count || is_part(causes, &shape.occurrence))
+        return;
     for (size_t i = 0; i < causes->ends.follower_count; i++)
         is_awaited |= is_wanted(&causes->ends.followers[i], shape.occurrence.job, of_hook, shape.end.status);
     if (is_awaited && !is_here(&causes->ends, row))

@@ -147,7 +147,7 @@ static void note_interval(struct runner *runner, const struct check *check)
     if (trigger->kind != DEFINITION_EVERY || (!trigger->from_end && !start->clock_offset_ms))
         return;
     if (!trigger->from_end)
-        started.paid_ns = check_period_ns(trigger) + check_paid_ns(check, trigger);
+        started.paid_ns = check_period_ns(trigger) / check_part_count(check) + check_paid_ns(check, trigger);
     pace_note_interval(&runner->pace, &started);
 }
 

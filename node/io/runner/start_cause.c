@@ -18,6 +18,8 @@
 //           KATYDID_FILE_MORE    how many more changed, of which there was no room to tell; 0: none
 //   after   KATYDID_UPSTREAM_JOB, _OUTCOME, _RUNS and _DUE: what it comes after. Of several ends one word
 //           each, in the order in which the trigger names the jobs; a run or due time there is not: `-`
+//
+// A numbered part (proto/parts.h) is told KATYDID_SHARD, from 0, and KATYDID_SHARDS, how many there are.
 #include <stdio.h>
 #include <string.h>
 
@@ -159,6 +161,15 @@ static void tell_event(struct environment *environment, const struct check *chec
     set_text(environment, "KATYDID_EVENT_DATA", &data);
 }
 
+static void tell_part(struct environment *environment, struct parts_place part)
+{
+    char number[16];
+    snprintf(number, sizeof number, "%u", part.number - 1u);
+    environment_set(environment, "KATYDID_SHARD", number);
+    snprintf(number, sizeof number, "%u", (unsigned)part.count);
+    environment_set(environment, "KATYDID_SHARDS", number);
+}
+
 void start_cause_describe(const struct check *check, struct environment *environment)
 {
     char trigger[TRIGGER_TEXT_SIZE] = "order", boot[2 * 16 + 1];
@@ -172,6 +183,8 @@ void start_cause_describe(const struct check *check, struct environment *environ
     if (check->start->trigger < check->definition.trigger_count)
         trigger_text_print(&check->definition.triggers[check->start->trigger], trigger);
     environment_set(environment, "KATYDID_TRIGGER", trigger);
+    if (check->start->part.number)
+        tell_part(environment, check->start->part);
     if (check->event)
         tell_event(environment, check);
     if (check->member) {

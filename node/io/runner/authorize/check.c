@@ -34,6 +34,11 @@ bool check_is_backfill(const struct check *check)
     return check->start->cause == FRAME_BACKFILL;
 }
 
+uint32_t check_part_count(const struct check *check)
+{
+    return MAX_OF(check->definition.parts.count, 1U);
+}
+
 // --- what the rules look at --------------------------------------------------
 
 static void name_occurrence(struct check *check)
@@ -44,11 +49,10 @@ static void name_occurrence(struct check *check)
         .life = check->definition.life,
         .schedule_version = check_is_order(check) ? 0 : check->definition.schedule_version,
         .trigger = start->trigger,
+        .target = start->targeted ? check->world->evidence->self : parts_target(start->part),
         .due_ms = start->due_ms,
         .cause = start->cause_record};
     name_join_job(check->definition.namespace_name, check->definition.name, check->occurrence.job);
-    if (start->targeted)
-        check->occurrence.target = check->world->evidence->self;
     hasher_start(&hasher, "katydid-runner-job");
     hasher_add_text(&hasher, check->occurrence.job);
     hasher_add_u64(&hasher,
@@ -180,6 +184,19 @@ static int judge_place(struct check *check)
     return 0;
 }
 
+// No command runs for the whole of a due time that has parts.
+static int judge_part(struct check *check)
+{
+    const struct parts *parts = &check->definition.parts;
+    unsigned count = check->start->part.count;
+    if (count != parts->count)
+        return check_deny(check, "its due times have %u numbered parts, not %u", (unsigned)parts->count,
+                          count);
+    if (parts->kind == PARTS_ROLLING && !check->start->targeted)
+        return check_deny(check, "it rolls over the nodes, so its starts name one");
+    return 0;
+}
+
 static int rule_target(struct check *check)
 {
     const struct definition *definition = &check->definition;
@@ -188,8 +205,9 @@ static int rule_target(struct check *check)
         return outcome;
     if (check->order && !check->order->is_for_me)
         return check_deny(check, "the order is for other nodes");
-    if (check_is_order(check))
-        return 0;
+    outcome = judge_part(check);
+    if (outcome || definition->parts.kind || check_is_order(check))
+        return outcome;
     bool each_node = definition->spread == DEFINITION_SPREAD_ALL;
     if (check->start->targeted != each_node)
         return check_deny(check, each_node ? "it runs on each node, so its due times name one"
@@ -200,7 +218,8 @@ static int rule_target(struct check *check)
 static int judge_attempt(struct check *check)
 {
     unsigned attempt = check->start->attempt;
-    unsigned most = 1 + check->definition.retry_times + RERUN_COUNT_MAX;
+    bool rolls = check->definition.parts.kind == PARTS_ROLLING; // each resume tries what failed once more
+    unsigned most = rolls ? LIMIT_ATTEMPT_MAX : 1 + check->definition.retry_times + RERUN_COUNT_MAX;
     // By a corrected clock each start costs a period, so that this cannot be used to start anything more
     // often.
     bool was_early = seen_was_early(check->world->seen, &check->key, check->start->clock_offset_ms);
@@ -228,6 +247,19 @@ static bool take_token(const struct check_world *world)
     return true;
 }
 
+static int judge_busy(struct check *check)
+{
+    const struct processes *processes = check->world->processes;
+    size_t live = processes_count_live(processes, &check->job_hash);
+    size_t most = definition_parallel_count(&check->definition) * check_part_count(check);
+    if (live >= most)
+        return check_deny(check, "busy: %zu of at most %zu of its runs are going on here", live, most);
+    if (check->definition.parts.kind == PARTS_NODES &&
+        processes_has_live_due(processes, &check->job_hash, check->start))
+        return check_deny(check, "busy: another part of this due time is going on here");
+    return 0;
+}
+
 static int rule_room(struct check *check)
 {
     const struct processes *processes = check->world->processes;
@@ -239,10 +271,9 @@ static int rule_room(struct check *check)
             check->starts_per_hour)
         return check_deny(check, "more than %zu starts of this trigger within an hour",
                           check->starts_per_hour);
-    size_t live = processes_count_live(processes, &check->job_hash);
-    size_t most = definition_parallel_count(&check->definition);
-    if (live >= most)
-        return check_deny(check, "busy: %zu of at most %zu of its runs are going on here", live, most);
+    outcome = judge_busy(check);
+    if (outcome != 0)
+        return outcome;
     if (processes->live_count >= LIMIT_RUNNING_COUNT_MAX)
         return check_deny(check, "%d runs are going on here", LIMIT_RUNNING_COUNT_MAX);
     if (processes->count >= LIMIT_OPEN_COUNT_MAX)

@@ -4,7 +4,7 @@
 //  1 the definition is known, is the one in force, its job is neither deleted nor paused, and this build
 //    can do all it needs
 //  2 its signer may still say this, for this namespace, user and node; the machine's policy allows it
-//  3 it is meant for this node
+//  3 it is meant for this node, and is one of the parts that the definition has (proto/parts.h)
 //  4 it is due: recomputed from the signed triggers with our own zone data and clock, or ordered
 //  5 this attempt has not been made, the job is not busy here, and there is room
 //  6 at most once: not in this build
@@ -76,7 +76,7 @@ struct check {
     struct pace_after after;             // then: how it counts for pace.h
     const struct shown_event *event;     // that it starts for; NULL: none
     const struct directory_node *member; // whose coming or going it starts for; NULL: none
-    size_t starts_per_hour;              // of this trigger; 0: no bound
+    size_t starts_per_hour;              // of this trigger and part; 0: no bound
     int64_t happened_ms;                 // when what it is for happened; 0: it has a due time, or is an order
     struct account user;                 // name only when there is no such user
     const char *user_trouble;            // why there is none; NULL: there is
@@ -102,7 +102,8 @@ int check_need(struct check *check, const struct hash *record); // returns CHECK
 int check_permission(struct check *check, const char *what, const struct node_id *signer,
                      const struct permission_request *request);
 bool check_is_order(const struct check *check);
-bool check_is_backfill(const struct check *check); // a past due time, by an order
+bool check_is_backfill(const struct check *check);    // a past due time, by an order
+uint32_t check_part_count(const struct check *check); // starts that a due time may have here: at least 1
 // It names a cause that no due time of a calendar or an interval has.
 bool check_has_other_cause(const struct check *check);
 // The journal may forget old marks of a series and then denies whatever is older. This makes the cause of the

@@ -30,9 +30,11 @@ static int64_t earlier_attempts_ms(const struct check *check)
 }
 
 // What waiting adds: for a busy job or a slot up to a day, for the attempts before this one what they took.
+// A part has waited for those before it, within the same day.
 int64_t check_waiting_ms(const struct check *check)
 {
-    bool waited = check->start->cause == FRAME_QUEUED || check->start->attempt > 1;
+    bool waited =
+        check->start->cause == FRAME_QUEUED || check->start->attempt > 1 || check->definition.parts.kind;
     return (waited ? CHECK_DAY_MS : 0) + earlier_attempts_ms(check);
 }
 

@@ -62,7 +62,7 @@ static int judge_after_end(struct check *check, const struct definition_trigger 
                           (long long)(start->due_ms - check_wall_ms(check)));
     if (start->due_ms < first_ms || (definition->not_after_ms && start->due_ms > definition->not_after_ms))
         return check_deny(check, "the interval has not begun then, or is over");
-    if (!last || memcmp(last->last.occurrence, check->key.occurrence, sizeof check->key.occurrence) == 0)
+    if (!last || last->last.due_ms == start->due_ms) // another attempt or part
         return 0;
     uint64_t passed_ms = (check->world->boottime_ns - last->started_ns) / 1000000;
     if (passed_ms < trigger->period_ms)

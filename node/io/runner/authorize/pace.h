@@ -2,8 +2,8 @@
 //
 // A due time of a trigger whose period counts from the end of a run cannot be recomputed from the definition
 // alone. What the runner can see to is that no two of them start closer than the period, by the time since
-// boot, which nobody sets. Attempts of one due time follow each other as they have to. Kept in memory: a
-// runner that begins anew has nothing running either.
+// boot, which nobody sets. Attempts and parts of one due time follow each other as they have to. Kept in
+// memory: a runner that begins anew has nothing running either.
 //
 // An anchored interval may be started on a machine whose clock is wrong, by the network process's word for
 // how wrong it is. It can lie about that, so its due times are not what bounds it: each start costs a period,

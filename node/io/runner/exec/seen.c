@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/ledger.h"
+#include "proto/parts.h"
 #include "proto/sorted.h"
 
 enum { SLOT_COUNT_MIN = 256 };
@@ -16,6 +17,10 @@ struct seen_key seen_key_of(const struct ledger_occurrence *occurrence)
     if (occurrence->trigger == OCCURRENCE_ORDER) {
         hash = hash_tagged("katydid-seen-order", bytes_of(occurrence->cause.b, sizeof occurrence->cause.b));
         memcpy(key.occurrence, hash.b, sizeof key.occurrence);
+        uint16_t number = parts_place_of(&occurrence->target).number;
+        static_assert(PARTS_COUNT_MAX <= UINT8_MAX + 1, "a byte tells the parts apart");
+        if (number) // the first is what the order was before an edit gave the job parts
+            key.occurrence[0] ^= (uint8_t)(number - 1);
         key.due_ms = 0;
         return key;
     }

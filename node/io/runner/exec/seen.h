@@ -41,7 +41,7 @@ struct seen {
     size_t watermark_count, watermark_capacity;
 };
 
-// An order counts once per node whatever else its start says, so its key is its record id.
+// An order counts once per node and number of a part, whatever else its start says: its key is its record id.
 struct seen_key seen_key_of(const struct ledger_occurrence *occurrence);
 
 void seen_deinit(struct seen *seen); // safe on a zeroed one

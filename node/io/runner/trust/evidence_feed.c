@@ -297,18 +297,21 @@ static struct shown_end end_of(const struct event_row *row)
     return end;
 }
 
-static bool read_end(const struct envelope *envelope, size_t index, struct shown_end *ret_end)
+// Returns why not. A part of a rollout looks like a run of a job on each node; those the core leaves out.
+static const char *read_end(const struct envelope *envelope, size_t index, struct shown_end *ret_end)
 {
     struct arena arena = {0};
     struct row_list list;
     struct event_row row = {.signer = envelope->signer};
-    bool is_read = row_list_decode(envelope, &arena, &list) == 0 && index < list.count;
-    if (is_read) {
+    const char *why_not = "the end is malformed";
+    if (row_list_decode(envelope, &arena, &list) == 0 && index < list.count) {
         row_list_get(&list, index, &row);
-        *ret_end = end_of(&row);
+        why_not = parts_place_of(&row_occurrence(&row)->target).number ? "it is the end of one part" : NULL;
     }
+    if (!why_not)
+        *ret_end = end_of(&row);
     arena_deinit(&arena);
-    return is_read;
+    return why_not;
 }
 
 // It counts if a node of the fleet signed it, and still is one. Returns why not.
@@ -327,7 +330,7 @@ static const char *judge(const struct evidence *evidence, const struct frame *fr
     int outcome = envelope_verify(&envelope, &evidence->pin.fleet, &node->key, NULL);
     if (outcome)
         return envelope_outcome_text(outcome);
-    return read_end(&envelope, frame->index, ret_end) ? NULL : "the end is malformed";
+    return read_end(&envelope, frame->index, ret_end);
 }
 
 void evidence_show(struct evidence *evidence, const struct frame *frame, struct evidence_answer *ret_answer)
