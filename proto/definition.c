@@ -233,6 +233,7 @@ static const struct codec_field FIELDS[] = {
     RESOURCES_ROW(65, struct definition, demand),
     CODEC_ANY(80, struct definition, retry_is_linear),
     CODEC_SPAN(81, struct definition, retry_jitter_ms),
+    CODEC_NUMBER(50, struct definition, spread, 0, DEFINITION_SPREAD_ALL),
     CODEC_NUMBER(100, struct definition, parts.kind, 0, PARTS_ROLLING),
     CODEC_NUMBER(101, struct definition, parts.count, 0, PARTS_COUNT_MAX),
     CODEC_NUMBER(102, struct definition, parts.canary_count, 0, PARTS_COUNT_MAX),
@@ -262,9 +263,10 @@ void definition_note_needs(struct definition *definition)
 {
     bool needs_placement = definition->parts.kind || definition->retry_on;
     bool needs_limits = definition->when.count || definition->demand.count || definition->max_parallel ||
-                 definition->memory_limit_bytes || definition->cpu_limit_milli || definition->process_limit ||
-                 definition->total_limit_ms || definition->pause_after || definition->success_codes ||
-                 definition->success_pattern || definition->failure_pattern;
+                        definition->memory_limit_bytes || definition->cpu_limit_milli ||
+                        definition->process_limit || definition->total_limit_ms || definition->pause_after ||
+                        definition->success_codes || definition->success_pattern ||
+                        definition->failure_pattern;
     definition->needs = needs_placement ? &NEEDS[1] : needs_limits ? &NEEDS[0] : NULL;
     definition->need_count = definition->needs != NULL;
 }

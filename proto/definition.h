@@ -151,6 +151,7 @@ struct definition {
     struct conditions when;
     struct labels where;
     struct resources demand;
+    enum definition_spread spread;
     struct parts parts; // with any, `spread` is DEFINITION_SPREAD_ONE: the job has one owner
     enum definition_guarantee guarantee;
     uint32_t retry_times; // <= LIMIT_RETRY_COUNT_MAX

@@ -81,9 +81,13 @@ enum definition_preemptible {
            "io_pressure_below=10, link=eth0, unmetered=yes, command=LINE; waits up to --wait-limit")         \
     OPTION("where", "K=V", true, "only on nodes with this label")                                            \
     FIELD(52, NAME, node, 0, "node", HOW, "node", "NAME", "only on this node", NO_WORDS)                     \
-    FIELD(50, WORD, spread, DEFINITION_SPREAD_ALL, "spread", HOW, "spread", "one|all",                       \
-          "on one matching node or on each (default one)", {"one", DEFINITION_SPREAD_ONE},                   \
-          {"all", DEFINITION_SPREAD_ALL})                                                                    \
+    OPTION("spread", "one|all|N", false, "on one matching node, on each, or on so many (default one)")       \
+    OPTION("shards", "N", false, "in so many runs on the best nodes, each told its KATYDID_SHARD from 0")    \
+    OPTION("rolling", "N|N%", false, "on each matching node, so many at a time")                             \
+    OPTION("canary", "N", false, "with --rolling: so many go first, and it stops when one of them fails")    \
+    OPTION("rolling-wait", "DUR", false, "with --rolling: from the end of a batch to the next")              \
+    OPTION("max-failures", "N%", false,                                                                      \
+           "with --rolling: it stops when more nodes fail, until resume (default 0%)")                       \
     FIELD(36, SPAN, time_limit_ms, LIMIT_PERIOD_MS_MAX, "time_limit", HOW, "time-limit", "DUR",              \
           "end it after this long (default 24h)", NO_WORDS)                                                  \
     FIELD(37, SPAN, grace_ms, LIMIT_PERIOD_MS_MAX, "grace", HOW, "grace", "DUR",                             \

@@ -94,6 +94,75 @@ static void the_example_of_the_manual_is_read(void **state)
     job_set_deinit(&set);
 }
 
+static struct parts parts_of(const char *text, const char *printed)
+{
+    struct job_set set, again;
+    struct buffer out = {0};
+    read_text(text, &set);
+    const struct definition *definition = &set.jobs[0].definition;
+    const struct parts parts = definition->parts;
+    assert_true(definition->spread == DEFINITION_SPREAD_ONE && parts_are_valid(&parts));
+    buffer_add_text(&out, HEAD);
+    job_yaml_print(definition, "a", &out);
+    buffer_add_u8(&out, 0);
+    assert_non_null(strstr((const char *)out.data, printed));
+    read_text((const char *)out.data, &again);
+    const struct hash before = definition_content(definition),
+                      after = definition_content(&again.jobs[0].definition);
+    assert_true(hash_equal(&before, &after));
+    buffer_deinit(&out);
+    job_set_deinit(&set);
+    job_set_deinit(&again);
+    return parts;
+}
+
+#define SPREAD(keys)  LINE_3("{every: 5m, run: [x], " keys "}")
+#define CLASHES(keys) LINE_3("^{every: 5m, run: [x], " keys "}")
+
+static void parts_are_read_and_printed_alike(void **state)
+{
+    (void)state;
+    struct parts parts = parts_of(SPREAD("spread: 3, retry: 1, retry_on: other"), "spread: 3\n");
+    assert_true(parts.kind == PARTS_NODES && parts.count == 3);
+    parts = parts_of(SPREAD("spread: shards 256, node: nas"), "spread: shards 256\n");
+    assert_true(parts.kind == PARTS_SHARDS && parts.count == 256);
+    assert_int_equal(parts_of(SPREAD("spread: 1"), "").kind, PARTS_NONE);
+    assert_int_equal(parts_of(SPREAD("spread: shards 1"), "").kind, PARTS_NONE);
+    assert_int_equal(parts_of(SPREAD("rolling: 2"), "spread: all\n    rolling: {batch: 2}\n").batch_count, 2);
+    assert_int_equal(parts_of(SPREAD("rolling: {canary: 2}"), "{canary: 2, batch: 1}").canary_count, 2);
+    parts = parts_of(SPREAD("spread: all, rolling: {batch: 25%, wait: 30s, max_failures: 10%}"),
+                     "max_failures: 10%}");
+    assert_true(parts.kind == PARTS_ROLLING && parts.batch_percent == 25 && parts.wait_ms == 30000 &&
+                parts.failed_percent == 10);
+}
+
+static void parts_that_make_no_sense_are_refused(void **state)
+{
+    (void)state;
+    refused(SPREAD("spread: ^0"), "1 to 256");
+    refused(SPREAD("spread: ^1000"), "1 to 256");
+    refused(SPREAD("spread: ^shards 4294967298"), "1 to 256");
+    refused(SPREAD("spread: ^shards"), "shards N");
+    refused(SPREAD("spread: ^[2]"), "a number of nodes");
+    refused(SPREAD("rolling: ^0"), "a batch is");
+    refused(SPREAD("rolling: {batch: ^150%}"), "a batch is");
+    refused(SPREAD("rolling: {canary: ^-1}"), "canaries");
+    refused(SPREAD("rolling: {wait: ^1d}"), "23h");
+    refused(SPREAD("rolling: {max_failures: ^2}"), "0% to 100%");
+    refused(SPREAD("rolling: {^canery: 2}"), "canary");
+    refused(SPREAD("spread: 2, rolling: ^1"), "leave out `spread`");
+    refused(SPREAD("spread: one, rolling: ^1"), "leave out `spread`");
+    refused(CLASHES("spread: 2, node: nas"), "names one node");
+    refused(CLASHES("rolling: 2, node: nas"), "names one node");
+    refused(CLASHES("rolling: 2, boot: true"), "come after one");
+    refused(CLASHES("spread: shards 2, member: dead"), "come after one");
+    refused(CLASHES("spread: all, rolling: 2, zone: local"), "name a zone");
+    refused(CLASHES("retry_on: other"), "add `retry`");
+    refused(CLASHES("retry_on: other, retry: 1, spread: all"), "its own node");
+    refused(CLASHES("retry_on: other, retry: 1, rolling: 1"), "its own node");
+    refused(CLASHES("retry_on: other, retry: 1, node: nas"), "its own node");
+}
+
 static void every_scalar_is_a_text(void **state)
 {
     (void)state;
@@ -520,6 +589,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_example_of_the_manual_is_read),
+        cmocka_unit_test(parts_are_read_and_printed_alike),
+        cmocka_unit_test(parts_that_make_no_sense_are_refused),
         cmocka_unit_test(every_scalar_is_a_text),
         cmocka_unit_test(unknown_and_later_keys_are_refused_with_a_hint),
         cmocka_unit_test(triggers_that_wait_for_something_are_checked),

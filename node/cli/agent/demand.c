@@ -107,14 +107,11 @@ static int refuse(const struct definition *definition, const struct verdict *ver
     return COMMAND_FAILED;
 }
 
-int demand_check_among(struct session *session, const struct definition *definition,
-                       struct demand_nodes *nodes)
+static int check_room(const struct session *session, const struct definition *definition,
+                      const struct demand_nodes *nodes)
 {
     const struct resources *demand = &definition->demand;
     struct verdict verdict = {0};
-    int status = demand->count && !nodes->is_asked ? ask(&session->client, nodes) : COMMAND_DONE;
-    if (status != COMMAND_DONE || !demand->count)
-        return status;
     for (size_t i = 0; i < nodes->count; i++) {
         const struct control_member *member = &nodes->members[i];
         if (!may_run(&session->signer, definition, member))
@@ -127,6 +124,51 @@ int demand_check_among(struct session *session, const struct definition *definit
             verdict.nearest = member;
     }
     return verdict.nearest ? refuse(definition, &verdict) : COMMAND_DONE;
+}
+
+static size_t count_matching(const struct session *session, const struct definition *definition,
+                             const struct demand_nodes *nodes)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct resources *capacity = &nodes->members[i].capacity;
+        count += may_run(&session->signer, definition, &nodes->members[i]) &&
+                 (!capacity->count || !resources_find_lack(capacity, &definition->demand));
+    }
+    return count;
+}
+
+static int check_parts(const struct definition *definition, size_t matching)
+{
+    const struct parts *parts = &definition->parts;
+    const struct print_text match =
+        print_format("%zu node%s", matching, matching == 1 ? " matches" : "s match");
+    unsigned count = parts->count;
+    char full[NAME_JOB_ROOM];
+    name_join_job(definition->namespace_name, definition->name, full);
+    const char *job = name_short_job(full);
+    if (parts->kind == PARTS_NODES && matching < count)
+        return print_failure(
+            "%s: it is to run on %u nodes, and %s; ask for fewer, or for %u shards, which may share a node",
+            job, count, match.text, count);
+    if (parts->kind == PARTS_ROLLING && matching > PARTS_COUNT_MAX)
+        return print_failure("%s: it can roll over %d nodes, and %s; choose some by a label", job,
+                             PARTS_COUNT_MAX, match.text);
+    if (parts->kind == PARTS_SHARDS && matching && matching < count)
+        print_notice("%s: %u shards, and %s: a node takes several", job, count, match.text);
+    return COMMAND_DONE;
+}
+
+int demand_check_among(struct session *session, const struct definition *definition,
+                       struct demand_nodes *nodes)
+{
+    if (!definition->demand.count && !definition->parts.kind)
+        return COMMAND_DONE;
+    int status = nodes->is_asked ? COMMAND_DONE : ask(&session->client, nodes);
+    if (status == COMMAND_DONE && definition->demand.count)
+        status = check_room(session, definition, nodes);
+    return status == COMMAND_DONE ? check_parts(definition, count_matching(session, definition, nodes))
+                                  : status;
 }
 
 int demand_check(struct session *session, const struct definition *definition)

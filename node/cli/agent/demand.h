@@ -1,4 +1,5 @@
-// demand.h - a job that demands more than any of its nodes has is refused before it is signed.
+// demand.h - a job that demands more than any of its nodes has is refused before it is signed; so is one
+// for more nodes than match, or that rolls over more than it can.
 //
 // A node counts by the capacity it told last, also while it is away. A job for which no node has told any is
 // taken, like every job whose node may come later.
@@ -7,7 +8,7 @@
 
 #include "node/cli/agent/session.h"
 
-struct demand_nodes { // zeroed at first; the agent is asked when the first job has a demand, and once
+struct demand_nodes { // zeroed at first; the agent is asked when the first job needs it, and once
     struct control_member *members; // owned: name, labels and capacity
     size_t count, capacity;
     struct arena arena; // what they point into

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cli/agent/trigger_view.h"
+#include "node/cli/job/job_spread.h"
 #include "node/cli/output/print.h"
 
 int job_view_name(const char *typed, char ret_job[NAME_JOB_ROOM])
@@ -171,19 +172,30 @@ void job_view_when(const struct definition *definition, const struct zone_file *
     buffer_add_u8(out, 0);
 }
 
+static struct print_text describe_spread(const struct definition *definition)
+{
+    const struct parts *parts = &definition->parts;
+    if (parts->count)
+        return print_format("%u %s", (unsigned)parts->count,
+                            parts->kind == PARTS_SHARDS ? "shards" : "nodes");
+    return print_format("%s", parts->kind                                   ? "rolling"
+                              : definition->spread == DEFINITION_SPREAD_ALL ? "all"
+                                                                            : "");
+}
+
 void job_view_where(const struct definition *definition, struct buffer *out)
 {
     size_t start = out->size;
-    bool is_all = definition->spread == DEFINITION_SPREAD_ALL;
+    const struct print_text spread = describe_spread(definition);
     if (definition->node[0])
         print_append(out, "node %s", definition->node);
     for (size_t i = 0; i < definition->where.count; i++)
         print_append(out, "%s%s=%s", out->size > start ? ", " : "", definition->where.items[i].key,
                      definition->where.items[i].value);
     if (out->size == start)
-        buffer_add_text(out, is_all ? "all" : "any");
-    else if (is_all)
-        buffer_add_text(out, ", all");
+        buffer_add_text(out, spread.text[0] ? spread.text : "any");
+    else if (spread.text[0])
+        print_append(out, ", %s", spread.text);
     buffer_add_u8(out, 0);
 }
 
@@ -203,6 +215,17 @@ static json_t *last_document(const struct control_job *row)
                      document_outcome(row->last_status));
 }
 
+static json_t *rolling_document(const struct parts *parts)
+{
+    if (parts->kind != PARTS_ROLLING)
+        return json_null();
+    return json_pack("{s:i, s:o, s:o, s:o, s:i}", "canary", (int)parts->canary_count, "batch",
+                     parts->batch_percent ? json_null() : json_integer(MAX_OF(parts->batch_count, 1U)),
+                     "batch_percent", parts->batch_percent ? json_integer(parts->batch_percent) : json_null(),
+                     "wait_ms", document_number(parts->wait_ms), "max_failures_percent",
+                     (int)parts->failed_percent);
+}
+
 json_t *job_view_document(const struct job_view *view)
 {
     const struct control_job *row = view->row;
@@ -218,8 +241,8 @@ json_t *job_view_document(const struct job_view *view)
     json_object_set_new(object, "zone", document_text(definition->zone));
     json_object_set_new(object, "where", document_labels(&definition->where));
     json_object_set_new(object, "node", document_text_or_null(definition->node));
-    json_object_set_new(object, "spread",
-                        json_string(definition->spread == DEFINITION_SPREAD_ALL ? "all" : "one"));
+    json_object_set_new(object, "spread", json_string(job_spread_word(definition).text));
+    json_object_set_new(object, "rolling", rolling_document(&definition->parts));
     json_object_set_new(object, "owner", document_text_or_null(row->owner));
     json_object_set_new(object, "next", document_time(row->paused ? 0 : row->next_ms));
     json_object_set_new(object, "last", last_document(row));

@@ -10,6 +10,7 @@
 #include "node/cli/commands.h"
 #include "node/cli/job/add_options.h"
 #include "node/cli/job/job_change.h"
+#include "node/cli/job/job_spread.h"
 #include "node/cli/job/preview.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
@@ -102,9 +103,13 @@ static json_t *next_document(const struct preview *preview)
 static void print_added(const struct job_schema_job *job, const struct preview *preview, const char *name)
 {
     const struct definition *definition = &job->definition;
+    char parts[JOB_SPREAD_TEXT_ROOM];
+    job_spread_explain(&definition->parts, parts);
     print_line("added %s, to run as %s", name, definition->user);
     if (job->needs_zone && !job->has_zone)
         print_line("zone  %s, the one of this machine; --zone says otherwise", definition->zone);
+    if (parts[0])
+        print_line("runs  %s", parts);
     print_next(preview);
     if (definition->spread == DEFINITION_SPREAD_ONE)
         print_line("note  at-least-once: while the fleet is split, each part of it runs the job");

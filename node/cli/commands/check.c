@@ -8,6 +8,7 @@
 #include "node/cli/agent/trigger_view.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/job_set.h"
+#include "node/cli/job/job_spread.h"
 #include "node/cli/job/preview.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
@@ -130,7 +131,7 @@ static json_t *check_job(const struct definition *definition, bool is_json)
 {
     struct preview preview;
     struct preview_error error;
-    char job[NAME_JOB_ROOM], modifiers[EXPLAIN_TEXT_SIZE] = "";
+    char job[NAME_JOB_ROOM], modifiers[EXPLAIN_TEXT_SIZE] = "", parts[JOB_SPREAD_TEXT_ROOM];
     int64_t now_ms = clock_wall_ms();
     name_join_job(definition->namespace_name, definition->name, job);
     if (preview_open_definition(definition, NULL, &preview, &error))
@@ -144,6 +145,10 @@ static json_t *check_job(const struct definition *definition, bool is_json)
     json_object_set_new(object, "but", document_text_or_null(modifiers));
     if (modifiers[0] && !is_json)
         print_line("  but     %s", modifiers);
+    job_spread_explain(&definition->parts, parts);
+    json_object_set_new(object, "runs", document_text_or_null(parts));
+    if (parts[0] && !is_json)
+        print_line("  runs    %s", parts);
     json_object_set_new(object, "next", list_times(&preview, definition, is_json, blackouts));
     json_object_set_new(object, "in_blackout", blackouts);
     char room[PREVIEW_WHY_ROOM];

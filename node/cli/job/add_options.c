@@ -21,8 +21,9 @@ struct named {
 
 // One value each.
 static const struct named PLAIN[] = {
-    {"expires", "expires"},     {"zone", "zone"},   {"boot", "boot"},   {"not-before", "not_before"},
-    {"not-after", "not_after"}, {"count", "count"}, {"shell", "shell"}, {"stdin", "stdin"},
+    {"expires", "expires"},       {"zone", "zone"},           {"boot", "boot"},
+    {"not-before", "not_before"}, {"not-after", "not_after"}, {"count", "count"},
+    {"shell", "shell"},           {"stdin", "stdin"},         {"spread", "spread"},
 };
 
 // Lists and maps: repeated options, or several under one key.
@@ -42,6 +43,11 @@ static const struct group GROUPS[] = {
     {"file",
      {{"file", "path"}, {"file-match", "match"}, {"quiet-for", "quiet_for"}, {"throttle", "throttle"}}},
     {"after", {{"after", "jobs"}, {"outcome", "outcome"}, {"wait", "wait"}, {"match", "match"}}},
+    {"rolling",
+     {{"rolling", "batch"},
+      {"canary", "canary"},
+      {"rolling-wait", "wait"},
+      {"max-failures", "max_failures"}}},
     {"every", {{"every", "period"}, {"every-from", "from"}}},
     {"retry",
      {{"retry", "times"}, {"retry-delay", "delay"}, {"retry-growth", "growth"}, {"retry-jitter", "jitter"}}},
@@ -194,6 +200,19 @@ static void add_catch_up(const struct command_line *line, struct arena *arena, s
     job_file_set(arena, map, "catch_up", keys);
 }
 
+static int add_shards(const struct command_line *line, struct arena *arena, struct job_file_node *map)
+{
+    const char *count = command_line_find(line, "shards");
+    if (!count)
+        return COMMAND_DONE;
+    if (command_line_has(line, "spread") || command_line_has(line, "rolling"))
+        return print_usage("--shards and --%s together; choose one",
+                           command_line_has(line, "spread") ? "spread" : "rolling");
+    const char *text = arena_text(arena, bytes_of_text(print_format("shards %s", count).text));
+    job_file_set(arena, map, "spread", job_file_scalar(arena, text));
+    return COMMAND_DONE;
+}
+
 static int add_command(const struct command_line *line, struct arena *arena, struct job_file_node *map)
 {
     bool has_shell = command_line_has(line, "shell");
@@ -236,6 +255,8 @@ int add_options_read(const struct command_line *line, struct arena *arena, struc
         add_group(line, &GROUPS[i], arena, map);
     add_catch_up(line, arena, map);
     int status = check_groups(line);
+    if (status == COMMAND_DONE)
+        status = add_shards(line, arena, map);
     if (status == COMMAND_DONE)
         status = add_options_pairs(line, "where", arena, map);
     if (status == COMMAND_DONE)

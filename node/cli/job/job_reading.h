@@ -17,6 +17,7 @@ struct job_reading {
     struct definition_trigger *triggers; // of the job
     struct job_file_place trigger_places[LIMIT_TRIGGER_COUNT_MAX];
     struct zone_file zone; // the definition's, for times without an offset
+    bool has_spread;       // somebody wrote it
 };
 
 typedef bool job_reading_key(struct job_reading *reading, const struct job_file_node *node);

@@ -5,6 +5,7 @@
 
 #include "node/cli/job/job_plain.h"
 #include "node/cli/job/job_reading.h"
+#include "node/cli/job/job_spread.h"
 #include "node/cli/job/job_trigger.h"
 #include "node/cli/job/preview.h"
 #include "node/core/calendar/due.h"
@@ -295,7 +296,7 @@ static bool read_keep(struct job_reading *reading, const struct job_file_node *n
 // ---- the whole ----
 
 // Those that are more than one value (job_plain.h), in the order in which they are read: times need the zone,
-// `expires` needs `at`.
+// `expires` needs `at`, `rolling` needs `spread`.
 static const struct {
     const char *name;
     job_reading_key *read;
@@ -323,6 +324,8 @@ static const struct {
     {"stdin", .read = read_stdin, .is_own = true},
     {"when", .read = read_when},
     {"where", .read = read_where},
+    {"spread", .read = job_spread_read},
+    {"rolling", .read = job_spread_read_rolling},
     {"demand", .read = read_demand},
     {"retry", .read = read_retry},
     {"keep", .read = read_keep},
@@ -330,7 +333,7 @@ static const struct {
 
 static bool check_keys(const struct job_value *value, const struct job_file_node *map, bool are_defaults)
 {
-    const char *names[64];
+    const char *names[80];
     size_t count = 0;
     assert(COUNT_OF(KEYS) + job_plain_count() <= COUNT_OF(names));
     for (size_t i = 0; i < COUNT_OF(KEYS); i++)
@@ -426,6 +429,8 @@ static const char *find_fault(const struct definition *definition)
         return "no command: say what with run or shell";
     if (definition->argument_count && definition->shell)
         return "run and shell together; choose one";
+    if (job_spread_find_fault(definition))
+        return job_spread_find_fault(definition);
     if (strcmp(definition->zone, "local") == 0 && is_anywhere)
         return "zone local needs `spread: all` or `node`, or nobody knows whose clock counts";
     if (definition->event_input && !due_count_kind(definition, DEFINITION_EVENT))

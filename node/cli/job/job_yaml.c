@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cli/job/job_plain.h"
+#include "node/cli/job/job_spread.h"
 #include "node/cli/job/job_trigger.h"
 #include "node/cli/job/yaml_writer.h"
 #include "node/cli/output/print.h"
@@ -307,6 +308,7 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
     add_input(out, definition);
     add_labels(out, &definition->where);
     add_when(out, &definition->when);
+    job_spread_print(out, definition);
     job_plain_print(out, definition, JOB_PLAIN_HOW);
     add_demand(out, &definition->demand);
     add_retry(out, definition);

@@ -1,0 +1,193 @@
+#include "node/cli/job/job_spread.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/job/yaml_writer.h"
+#include "node/core/calendar/due.h"
+#include "node/core/calendar/duration.h"
+#include "node/core/calendar/text/phrase.h"
+
+static const char SHARDS[] = "shards ";
+
+// ---- reading ----
+
+// Digits, and behind them exactly `unit`.
+static bool parse(const char *text, const char *unit, uint32_t most, uint32_t *ret_number)
+{
+    size_t size = strspn(text, "0123456789");
+    if (!size || size > 9 || strcmp(text + size, unit) != 0 || strtoul(text, NULL, 10) > most)
+        return false;
+    *ret_number = (uint32_t)strtoul(text, NULL, 10);
+    return true;
+}
+
+bool job_spread_read(struct job_reading *reading, const struct job_file_node *node)
+{
+    uint32_t count;
+    if (!job_value_is(&reading->value, node, JOB_FILE_SCALAR, "one, all, a number of nodes or shards 8"))
+        return false;
+    reading->has_spread = true;
+    if (strcmp(node->text, "all") == 0)
+        reading->definition->spread = DEFINITION_SPREAD_ALL;
+    if (strcmp(node->text, "all") == 0 || strcmp(node->text, "one") == 0)
+        return true;
+    bool is_sharded = strncmp(node->text, SHARDS, strlen(SHARDS)) == 0;
+    if (!parse(node->text + (is_sharded ? strlen(SHARDS) : 0), "", PARTS_COUNT_MAX, &count) || !count)
+        return job_reading_refuse(reading, node,
+                                  "`%.40s`: write one, all, N for so many nodes, or shards N; N is 1 to %d",
+                                  node->text, PARTS_COUNT_MAX);
+    if (count > 1)
+        reading->definition->parts =
+            (struct parts){.kind = is_sharded ? PARTS_SHARDS : PARTS_NODES, .count = count};
+    return true;
+}
+
+static bool read_batch(struct job_reading *reading, const struct job_file_node *node, struct parts *parts)
+{
+    if (!job_value_is(&reading->value, node, JOB_FILE_SCALAR, "a batch like 2 or 25%"))
+        return false;
+    parts->batch_count = 0;
+    if (!parse(node->text, "%", 100, &parts->batch_percent))
+        (void)parse(node->text, "", PARTS_COUNT_MAX, &parts->batch_count);
+    return parts->batch_count || parts->batch_percent ||
+           job_reading_refuse(reading, node, "`%.40s`: a batch is 1 to %d nodes, or 1%% to 100%% of them",
+                              node->text, PARTS_COUNT_MAX);
+}
+
+static bool read_canary(struct job_reading *reading, const struct job_file_node *node, struct parts *parts)
+{
+    return job_value_is(&reading->value, node, JOB_FILE_SCALAR, "a number of nodes") &&
+           (parse(node->text, "", PARTS_COUNT_MAX, &parts->canary_count) ||
+            job_reading_refuse(reading, node, "`%.40s`: the canaries are 0 to %d nodes", node->text,
+                               PARTS_COUNT_MAX));
+}
+
+static bool read_wait(struct job_reading *reading, const struct job_file_node *node, struct parts *parts)
+{
+    return job_value_duration(&reading->value, node, &parts->wait_ms) &&
+           (parts->wait_ms < DEFINITION_WAIT_LIMIT_MS_MAX ||
+            job_reading_refuse(reading, node, "`%.40s`: a whole rollout has 23h; wait less between batches",
+                               node->text));
+}
+
+static bool read_failures(struct job_reading *reading, const struct job_file_node *node, struct parts *parts)
+{
+    return job_value_is(&reading->value, node, JOB_FILE_SCALAR, "a share like 10%") &&
+           (strcmp(node->text, "0") == 0 || parse(node->text, "%", 100, &parts->failed_percent) ||
+            job_reading_refuse(reading, node, "`%.40s`: the failures it bears are 0%% to 100%% of its nodes",
+                               node->text));
+}
+
+bool job_spread_read_rolling(struct job_reading *reading, const struct job_file_node *node)
+{
+    static const char *const KEYS[] = {"canary", "batch", "wait", "max_failures"};
+    static bool (*const READ[])(struct job_reading *, const struct job_file_node *,
+                                struct parts *) = {read_canary, read_batch, read_wait, read_failures};
+    struct definition *definition = reading->definition;
+    if (reading->has_spread && definition->spread != DEFINITION_SPREAD_ALL)
+        return job_reading_refuse(reading, node, "it goes over all matching nodes; leave out `spread`");
+    definition->spread = DEFINITION_SPREAD_ONE;
+    definition->parts = (struct parts){.kind = PARTS_ROLLING, .batch_count = 1};
+    if (node->kind != JOB_FILE_MAP)
+        return read_batch(reading, node, &definition->parts);
+    bool is_read = job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS));
+    for (size_t i = 0; is_read && i < COUNT_OF(KEYS); i++) {
+        const struct job_file_node *value = job_file_find(node, KEYS[i]);
+        is_read = !value || READ[i](reading, value, &definition->parts);
+    }
+    return is_read;
+}
+
+static const char *find_retry_fault(const struct definition *definition)
+{
+    if (!definition->retry_times)
+        return "`retry_on: other` says where a retry goes, and there is none; add `retry`";
+    if (definition->node[0] || definition->spread == DEFINITION_SPREAD_ALL ||
+        definition->parts.kind == PARTS_ROLLING)
+        return "`retry_on: other`: with `node`, `spread: all` or `rolling` a run is for its own node; leave "
+               "it out";
+    return NULL;
+}
+
+const char *job_spread_find_fault(const struct definition *definition)
+{
+    enum parts_kind kind = definition->parts.kind;
+    if (kind && kind != PARTS_SHARDS && definition->node[0])
+        return "`node` names one node, and it is to run on several; choose them with `where`";
+    if (kind && (due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE) ||
+                 due_count_kind(definition, DEFINITION_MEMBER)))
+        return "what one machine sees of a boot, file or member cannot start shards, N nodes or `rolling`; "
+               "let this job come after one that waits for it";
+    if (kind && strcmp(definition->zone, "local") == 0)
+        return "with zone local each node has other due times, and shards, N nodes or `rolling` share one; "
+               "name a zone";
+    return definition->retry_on ? find_retry_fault(definition) : NULL;
+}
+
+// ---- telling ----
+
+struct print_text job_spread_word(const struct definition *definition)
+{
+    const struct parts *parts = &definition->parts;
+    if (parts->count)
+        return print_format("%s%u", parts->kind == PARTS_SHARDS ? SHARDS : "", (unsigned)parts->count);
+    return print_format("%s", parts->kind || definition->spread == DEFINITION_SPREAD_ALL ? "all" : "one");
+}
+
+static struct print_text describe_batch(const struct parts *parts)
+{
+    return parts->batch_percent ? print_format("%u%%", (unsigned)parts->batch_percent)
+                                : print_format("%u", (unsigned)MAX_OF(parts->batch_count, 1U));
+}
+
+void job_spread_print(struct buffer *out, const struct definition *definition)
+{
+    const struct parts *parts = &definition->parts;
+    size_t shown = 1;
+    if (!parts->kind && definition->spread == DEFINITION_SPREAD_ONE)
+        return;
+    yaml_writer_key(out, "spread");
+    print_append(out, "%s\n", job_spread_word(definition).text);
+    if (parts->kind != PARTS_ROLLING)
+        return;
+    yaml_writer_key(out, "rolling");
+    buffer_add_text(out, "{");
+    if (parts->canary_count)
+        print_append(out, "canary: %u, ", (unsigned)parts->canary_count);
+    print_append(out, "batch: %s", describe_batch(parts).text);
+    yaml_writer_span_entry(out, &shown, "wait", parts->wait_ms);
+    if (parts->failed_percent)
+        print_append(out, ", max_failures: %u%%", (unsigned)parts->failed_percent);
+    buffer_add_text(out, "}\n");
+}
+
+static void explain_rolling(const struct parts *parts, struct phrase *phrase)
+{
+    char wait[DURATION_TEXT_SIZE];
+    duration_print(parts->wait_ms, wait);
+    phrase_add(phrase, "on all nodes: ");
+    if (parts->canary_count)
+        phrase_add(phrase, "%u first, then ", (unsigned)parts->canary_count);
+    phrase_add(phrase, "%s at a time", describe_batch(parts).text);
+    if (parts->wait_ms)
+        phrase_add(phrase, ", %s apart", wait);
+    if (parts->failed_percent)
+        phrase_add(phrase, "; stops when %sover %u%% fail", parts->canary_count ? "a canary or " : "",
+                   (unsigned)parts->failed_percent);
+    else
+        phrase_add(phrase, "; stops when one fails");
+}
+
+void job_spread_explain(const struct parts *parts, char ret_text[JOB_SPREAD_TEXT_ROOM])
+{
+    struct phrase phrase;
+    unsigned count = parts->count;
+    phrase_init(&phrase, ret_text, JOB_SPREAD_TEXT_ROOM);
+    if (parts->kind == PARTS_ROLLING)
+        explain_rolling(parts, &phrase);
+    else if (parts->kind)
+        phrase_add(&phrase, "%s %u %s, with KATYDID_SHARD 0 to %u; ok when all are",
+                   parts->kind == PARTS_SHARDS ? "in" : "on", count,
+                   parts->kind == PARTS_SHARDS ? "shards" : "nodes", count - 1);
+}
