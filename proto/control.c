@@ -134,6 +134,10 @@ static const struct codec_field RUN_FIELDS[] = {
     CODEC_TEXT(22, struct control_run, trigger_text, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(23, struct control_run, jitter_ms),
     CODEC_PART_OR_NONE(24, struct control_run, usage, &ledger_usage_record),
+    CODEC_ANY(25, struct control_run, part_count),
+    CODEC_ANY(26, struct control_run, is_part),
+    CODEC_ANY(27, struct control_run, part_number),
+    CODEC_TEXT(28, struct control_run, part_text, LIMIT_TEXT_SIZE_MAX),
 };
 
 // Whether there is a run, and whether it is a duplicate, is told by the id alone.

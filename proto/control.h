@@ -27,12 +27,13 @@ enum control_request_kind {
     CONTROL_JOBS, // reply.job each, by name; with `names` what is signed of those alone, in this order
     CONTROL_JOB,  // one; of a deleted name its life alone
     CONTROL_RUNS,
-    CONTROL_LOGS, // of `run`, or of the last run of `job`
-    CONTROL_WHY,
+    CONTROL_LOGS, // of `run`, or of the last run of `job`; of a whole reply.run for each part instead
+    CONTROL_WHY,  // reply.why, reply.run for each part, reply.story each
     CONTROL_OWNER,
     CONTROL_DRAIN,
     CONTROL_LEAVE,
-    CONTROL_WAIT,        // until the run that order `run` (its record id) asked for has ended: reply.run
+    CONTROL_WAIT, // until the run that order `run` (its record id) asked for has ended: reply.run, its parts
+                  // too
     CONTROL_CLOCK_TRUST, // a person vouches for this node's clock; undo: no longer
     CONTROL_EMIT, // an event `job`, signed by this node, until at_ms, with the data of records[0]: reply.put
     CONTROL_SIGNED, // what counts of the signer with the id `run`: reply.record, its id and then its envelope
@@ -150,6 +151,11 @@ struct control_run { // one row per due time (or a stretch of them), or per run
     const char *trigger_text; // in words; "": an order, or of a schedule that is over
     struct hash cause;
     struct ledger_usage usage;
+    // Where a due time has parts (proto/parts.h):
+    uint32_t part_count;   // of the whole, for which no command ran: how many are known. 0: it is no whole
+    bool is_part;          // of the whole that was told before it
+    uint32_t part_number;  // from 1; 0: it has none
+    const char *part_text; // "shard 3/8", also where its whole is not known; "": it is no part
 };
 
 struct control_log {

@@ -134,7 +134,7 @@ static const struct command_option PAUSE[] = {
 
 static const struct command_option RUN[] = {
     {"wait", NULL, false, "wait for the end; exit 0 only if it was ok"},
-    {"on", "NODE", false, "only on this node, of a job that runs on all"},
+    {"on", "NODE", false, "on this node alone, which must match the job"},
     {"env", "NAME=VALUE", true, "set a variable for this run; needs the right to define the job"},
     {"within", "DUR", false, "give up when it cannot start within this time (default 10m)"},
     {"from", "TIME", false, "not now but for each past due time since then, one after another"},

@@ -60,14 +60,12 @@ class OrderOptions(story.Story):
         text = f'echo $KATYDID_NODE $1 >> {self.fleet.path("out")}'
         one.add("each", "--at", "in 5h", "--spread", "all", "--shell", text)
         one.add("pinned", "--at", "in 5h", "--node", "two", "--shell", text)
-        one.add("any", "--at", "in 5h", "--", "true")
         one.add("far", "--at", "in 5h", "--spread", "all", "--where", "site=far", "--", "true")
         one.run("run", "each", "--on", "two", "--wait", "--", "a")
         two.run("run", "each", "--on", "one", "--wait", "--", "b")
         one.run("run", "pinned", "--on", "two", "--wait", "--", "c")
         self.assertEqual(self.written(), ["two a", "one b", "two c"])
         self.refused(one, "is pinned to two", "run", "pinned", "--on", "one")
-        self.refused(one, "--spread all", "run", "any", "--on", "two")
         self.refused(one, "lacks labels", "run", "far", "--on", "two")
         self.refused(one, "no node is called three", "run", "each", "--on", "three", status=fleet.NOT_FOUND)
 

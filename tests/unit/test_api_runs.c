@@ -155,6 +155,56 @@ static void what_an_expelled_machine_had_claimed_is_lost_in_the_end(void **state
     assert_int_equal(heard->replies[0].is.run.status, LEDGER_LOST);
 }
 
+static struct ledger_occurrence shard_of(struct ledger_occurrence whole, uint16_t number)
+{
+    whole.target = parts_target((struct parts_place){number, 2});
+    return whole;
+}
+
+static void tell_shards(int64_t minute, enum ledger_status second)
+{
+    const struct ledger_occurrence whole = at_minute(minute), one = shard_of(whole, 1),
+                                   two = shard_of(whole, 2);
+    tell(ended(&two, 1, second));
+    tell(ended(&whole, 1, second));
+    tell(ended(&one, 1, LEDGER_OK));
+}
+
+static void parts_follow_their_whole_and_the_limit_does_not_count_them(void **state)
+{
+    (void)state;
+    ask((struct control_request){.limit = 2});
+    for (int64_t minute = 1; minute <= 3; minute++)
+        tell_shards(minute, LEDGER_OK);
+    const struct support_heard *heard = told((const int64_t[]){3, 3, 3, 2, 2, 2}, 6);
+    assert_int_equal(heard->replies[0].is.run.part_count, 2);
+    assert_string_equal(heard->replies[0].is.run.node, "");
+    assert_true(heard->replies[2].is.run.is_part);
+    assert_string_equal(heard->replies[2].is.run.part_text, "part 2/2");
+    ask((struct control_request){.failed = true});
+    tell_shards(1, LEDGER_FAILED);
+    tell_shards(2, LEDGER_OK);
+    assert_int_equal(told((const int64_t[]){1, 1}, 2)->replies[1].is.run.part_number, 2);
+    ask((struct control_request){.duplicates = true});
+    tell_shards(1, LEDGER_OK);
+    (void)told(NULL, 0);
+}
+
+static void a_claim_that_was_handed_on_is_no_run(void **state)
+{
+    (void)state;
+    const struct ledger_occurrence of = at_minute(NOW);
+    struct event_row handed = claimed(&of, 1);
+    handed.is.claim.executor = room->self.id;
+    handed.is.claim.run.b[1]--; // of two that are open the later id would decide
+    ask((struct control_request){0});
+    tell(claimed(&of, 1));
+    tell(handed);
+    const struct control_run *row = &told((const int64_t[]){NOW}, 1)->replies[0].is.run;
+    assert_string_equal(row->node, "node-100");
+    assert_string_not_equal(row->owner, row->node);
+}
+
 static void a_job_that_never_was_has_no_runs(void **state)
 {
     (void)state;
@@ -203,6 +253,29 @@ static void who_waits_for_an_order_hears_of_the_attempt_that_settles_it(void **s
     assert_int_equal(room->answers.count, 0);
 }
 
+static void who_waits_for_an_order_with_parts_hears_of_the_whole(void **state)
+{
+    (void)state;
+    const struct ledger_occurrence whole = wait_for_order(), part = shard_of(whole, 1);
+    struct event_row first = claimed(&whole, 1), stopped = ended(&whole, 1, LEDGER_FAILED);
+    stopped.is.result.run = first.is.claim.run;
+    support_room_pass(room, 100);
+    const struct event_row failed = ended(&part, 1, LEDGER_FAILED);
+    tell(first);
+    tell(failed);
+    support_client_rows_done(room);
+    assert_false(support_client_hear(room)->is_over);
+    look_again();
+    tell(first);
+    tell(failed);
+    tell(stopped);
+    tell(claimed(&whole, 2)); // for after a resume
+    support_client_rows_done(room);
+    const struct support_heard *heard = support_client_hear(room);
+    assert_true(heard->is_over && heard->last.exit_status == 1 && heard->count == 2);
+    assert_int_equal(heard->replies[0].is.run.part_count, 1);
+}
+
 static void an_order_that_nobody_took_up_is_waited_for_no_longer_than_it_may_start(void **state)
 {
     (void)state;
@@ -234,6 +307,9 @@ int main(void)
         TEST(who_asks_for_failures_is_not_told_of_what_went_well_or_goes_on),
         TEST(what_ran_twice_names_the_run_it_doubles),
         TEST(what_an_expelled_machine_had_claimed_is_lost_in_the_end),
+        TEST(parts_follow_their_whole_and_the_limit_does_not_count_them),
+        TEST(a_claim_that_was_handed_on_is_no_run),
+        TEST(who_waits_for_an_order_with_parts_hears_of_the_whole),
         TEST(a_job_that_never_was_has_no_runs),
         TEST(who_waits_for_an_order_hears_of_the_attempt_that_settles_it),
         TEST(an_order_that_nobody_took_up_is_waited_for_no_longer_than_it_may_start),

@@ -81,14 +81,29 @@ static int check_node(const struct session *session, const struct directory_node
     if (!labels_cover(&node->labels, &definition->where))
         return print_failure("--on %s: it lacks labels that %s asks for; `katydid show %s` names them",
                              node->name, job, job);
-    if (!definition->node[0] && definition->spread != DEFINITION_SPREAD_ALL)
-        return print_failure("--on %s: %s runs on the node that owns it; --on works for a job with --spread "
-                             "all, or pinned with --node %s",
-                             node->name, job, node->name);
     if (!scope_has_node(&by->grants[by->grant_count - 1].scope, &node->labels))
         return print_failure("--on %s: operator %s may only use machines with the labels of its scope",
                              node->name, by->name);
     return COMMAND_DONE;
+}
+
+// A node that owns the job itself finds the order when it is back; an owner elsewhere needs it to be here.
+static int check_alive(struct session *session, const struct directory_node *node)
+{
+    const struct definition *definition = &session->view.signed_.definition;
+    struct control_reply reply;
+    bool is_here = false;
+    if (definition->node[0] || definition->spread == DEFINITION_SPREAD_ALL)
+        return COMMAND_DONE;
+    client_send(&session->client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(&session->client, CONTROL_REPLY_MEMBER, &reply))
+        is_here |=
+            node_id_equal(&reply.is.member.node, &node->id) && reply.is.member.state <= CONTROL_SUSPECT;
+    int status = client_end(&session->client);
+    if (status == COMMAND_DONE && !is_here)
+        return print_failure("--on %s: it is not alive, as seen from here; `katydid members` shows who is",
+                             node->name);
+    return status;
 }
 
 // A pinned job needs no target, and without one the others can tell that its node was away.
@@ -101,6 +116,8 @@ static int read_target(const char *text, struct session *session, struct order_o
         status = nodes_find(session, text, &node);
     if (status == COMMAND_DONE)
         status = check_node(session, node);
+    if (status == COMMAND_DONE)
+        status = check_alive(session, node);
     if (status == COMMAND_DONE && !session->view.signed_.definition.node[0]) {
         room->target = node->id;
         order->targets = &room->target;

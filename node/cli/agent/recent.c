@@ -11,7 +11,7 @@ static void keep(struct recent *recent, const struct control_run *told)
     *run = *told;
     run->job = arena_text(&recent->arena, bytes_of_text(told->job));
     run->node = arena_text(&recent->arena, bytes_of_text(told->node));
-    run->owner = run->reason = run->trigger_text = "";
+    run->owner = run->reason = run->trigger_text = run->part_text = "";
 }
 
 bool recent_ask(struct client *client, int64_t since_ms, uint32_t limit, struct recent *recent)
@@ -24,9 +24,9 @@ bool recent_ask(struct client *client, int64_t since_ms, uint32_t limit, struct 
                                                   .limit = limit});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *run = &reply.is.run;
-        if (MAX_OF(run->started_ms, run->ended_ms) >= since_ms)
+        if (!run->part_count && MAX_OF(run->started_ms, run->ended_ms) >= since_ms)
             keep(recent, run);
-        if (++count == limit && run->due_ms > since_ms)
+        if (!run->is_part && ++count == limit && run->due_ms > since_ms)
             recent->whole_since_ms = run->due_ms;
     }
     return client->end.exit_status == COMMAND_DONE || client->end.exit_status == COMMAND_PARTIAL;

@@ -13,8 +13,8 @@ struct recent {
         whole_since_ms; // the limit was reached: of what was due before, runs may be missing. 0: it was not
 };
 
-// Fills a zeroed one with the runs that ended since then. False: not even a part was answered; client->end
-// says why.
+// Fills a zeroed one with the runs that ended since then; a whole is none. False: not even a part was
+// answered; client->end says why.
 bool recent_ask(struct client *client, int64_t since_ms, uint32_t limit, struct recent *recent);
 void recent_deinit(struct recent *recent);
 

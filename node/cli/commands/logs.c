@@ -6,6 +6,7 @@
 #include "node/cli/agent/run_ref.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/document.h"
+#include "node/cli/output/part_rows.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 
@@ -111,7 +112,9 @@ static void print_chunk(struct shown *shown, const struct control_log *log)
         print_output(shown, log);
 }
 
-static int follow(const struct command_line *line, struct client *client, const struct run_ref *ref)
+// Of a whole nothing is shown: its parts are added.
+static int follow(const struct command_line *line, struct client *client, const struct run_ref *ref,
+                  struct part_rows *parts)
 {
     struct control_reply reply;
     struct shown shown = {.is_json = command_line_has(line, "json"), .is_raw = command_line_has(line, "raw")};
@@ -120,15 +123,43 @@ static int follow(const struct command_line *line, struct client *client, const 
     client->waits_for_ever = request.follow;
     client_send(client, &request);
     bool has_output = false;
-    while (client_next(client, CONTROL_REPLY_LOG, &reply) && !shown.has_failed) {
+    while (client_next(client, CONTROL_REPLY_END, &reply) && !shown.has_failed) {
         has_output = true;
-        print_chunk(&shown, &reply.is.log);
+        if (reply.kind == CONTROL_REPLY_LOG)
+            print_chunk(&shown, &reply.is.log);
+        else if (reply.kind == CONTROL_REPLY_RUN && parts)
+            part_rows_add(parts, &reply.is.run);
     }
     if (!has_output && client->end.exit_status == COMMAND_DONE && !client->end.text[0])
         print_notice("no output");
     if (shown.is_line_open && !shown.is_raw && isatty(STDOUT_FILENO))
         putchar('\n');
     return shown.has_failed ? COMMAND_FAILED : client_end(client);
+}
+
+// Which part it is goes to stderr: stdout is what the commands wrote, one after the other.
+static int show_part(const struct command_line *line, struct client *client, const struct control_run *row)
+{
+    struct run_ref ref = {0};
+    bool names_node = row->part_number && row->node[0];
+    bool is_silent = !row->has_run || (row->ended_ms && !row->output_bytes && row->status != LEDGER_LOST);
+    hex_encode(row->run.b, RUN_ID_SIZE, ref.run);
+    print_notice("%s%s%s: %s%s%s%s", row->part_text, names_node ? " on " : "", names_node ? row->node : "",
+                 ledger_status_text(row->status), row->reason[0] ? ", " : "", row->reason,
+                 is_silent ? "; no output" : "");
+    return is_silent ? COMMAND_DONE : follow(line, client, &ref, NULL);
+}
+
+static int show(const struct command_line *line, struct client *client, const struct run_ref *ref)
+{
+    struct part_rows parts = {0};
+    int status = follow(line, client, ref, &parts);
+    for (size_t i = 0; i < parts.count && (status == COMMAND_DONE || status == COMMAND_PARTIAL); i++) {
+        int of_part = show_part(line, client, &parts.rows[i]);
+        status = of_part == COMMAND_DONE ? status : of_part;
+    }
+    part_rows_deinit(&parts);
+    return status;
 }
 
 int commands_logs(const struct command_line *line)
@@ -139,7 +170,7 @@ int commands_logs(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = run_ref_resolve(&client, command_line_argument(line, 0), &ref);
     if (status == COMMAND_DONE)
-        status = follow(line, &client, &ref);
+        status = show(line, &client, &ref);
     client_close(&client);
     return status;
 }

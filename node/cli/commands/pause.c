@@ -92,8 +92,10 @@ int commands_resume(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = collect_pauses(&session, ids, &count);
     // Its own pause is no record, and its owner may be out of reach: a resume that names the definition ends
-    // it.
-    if (status == COMMAND_DONE && count == 0 && session.view.signed_.definition.pause_after)
+    // it. So it is with a rollout that has stopped.
+    const struct definition *definition = &session.view.signed_.definition;
+    if (status == COMMAND_DONE && count == 0 &&
+        (definition->pause_after || definition->parts.kind == PARTS_ROLLING))
         ids[count++] = session.view.signed_.id.hash;
     if (status == COMMAND_DONE && count == 0)
         print_notice("%s is not paused; nothing was done", name_short_job(session.view.job));

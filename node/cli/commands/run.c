@@ -12,6 +12,7 @@
 #include "node/cli/command_line.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/preview.h"
+#include "node/cli/output/part_rows.h"
 #include "node/cli/output/print.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/trigger.h"
@@ -131,7 +132,7 @@ static int list_dues(const char *job, struct past *past)
 
 static void take_row(struct past *past, const struct control_run *row)
 {
-    bool is_of_schedule = row->trigger != OCCURRENCE_ORDER;
+    bool is_of_schedule = row->trigger != OCCURRENCE_ORDER && !row->part_text[0];
     for (size_t i = 0; is_of_schedule && row->status == LEDGER_OK && i < past->count; i++)
         if (past->dues[i].due_ms >= row->due_ms && past->dues[i].due_ms <= row->last_due_ms)
             past->dues[i].is_wanted = false;
@@ -145,7 +146,7 @@ static int find_missing(struct client *client, const char *job, struct past *pas
     struct control_reply reply;
     size_t rows = 0;
     client_send(client, &request);
-    for (; client_next(client, CONTROL_REPLY_RUN, &reply); rows++)
+    for (; client_next(client, CONTROL_REPLY_RUN, &reply); rows += !reply.is.run.is_part)
         take_row(past, &reply.is.run);
     if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
         return client_end(client);
@@ -230,18 +231,19 @@ static int run_past(const struct command_line *line, struct session *session, st
 
 // ---- run ----
 
-static void print_end(const struct control_run *row)
+static void print_end(const struct control_run *row, const struct part_rows *parts)
 {
     struct print_text took = {""};
     if (row->started_ms && row->ended_ms)
         took = print_format(", took %s", print_duration(row->ended_ms - row->started_ms).text);
     print_line("%s%s%s%s%s%s", ledger_status_text(row->status), row->reason[0] ? ": " : "", row->reason,
                row->node[0] ? ", on " : "", row->node, took.text);
+    part_rows_print(parts);
     if (row->has_run && row->output_bytes)
         print_line("log: katydid logs %s", print_hex(&row->run, 4).text);
 }
 
-static json_t *end_document(const struct control_run *row)
+static json_t *end_document(const struct control_run *row, const struct part_rows *parts)
 {
     json_t *object = json_object();
     json_object_set_new(object, "run", row->has_run ? document_hex(&row->run, sizeof row->run) : json_null());
@@ -250,6 +252,8 @@ static json_t *end_document(const struct control_run *row)
     json_object_set_new(object, "node", document_text_or_null(row->node));
     json_object_set_new(object, "exit_code",
                         row->exit_code >= 0 ? json_integer(row->exit_code) : json_null());
+    if (parts->count)
+        json_object_set_new(object, "parts", part_rows_document(parts));
     return object;
 }
 
@@ -257,16 +261,24 @@ static int wait_for_end(struct client *client, const struct record_id *order, js
 {
     const struct print_text id = print_hex(order, HASH_SIZE);
     struct control_reply reply;
+    struct control_run end = {0};
+    struct part_rows parts = {0};
     client->waits_for_ever = true;
-    int status = client_ask(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text},
-                            CONTROL_REPLY_RUN, &reply);
-    if (status != COMMAND_DONE)
-        return status;
-    if (document)
-        json_object_update_new(document, end_document(&reply.is.run));
-    else
-        print_end(&reply.is.run);
-    return reply.is.run.status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
+    client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        if (reply.is.run.is_part) {
+            part_rows_add(&parts, &reply.is.run);
+        } else {
+            end = reply.is.run;
+            client_keep(client);
+        }
+    }
+    if (end.job && document)
+        json_object_update_new(document, end_document(&end, &parts));
+    else if (end.job)
+        print_end(&end, &parts);
+    part_rows_deinit(&parts);
+    return !end.job ? client_end(client) : end.status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
 }
 
 static int run(const struct command_line *line, struct session *session, uint64_t within_ms)
@@ -336,9 +348,13 @@ static int cancel(const struct command_line *line, struct session *session, cons
     return COMMAND_DONE;
 }
 
-// Nothing is left of a run that has ended, unless another attempt follows it: then that is meant.
+// Nothing is left of a run that has ended, unless another attempt follows it: then that is meant. A
+// rollout that has stopped is still to be given up.
 static bool has_ended(const struct control_run *row, const struct job_view *view)
 {
+    bool rolls = view->row && view->signed_.definition.parts.kind == PARTS_ROLLING;
+    if (row->part_count)
+        return row->ended_ms && !(rolls && row->status == LEDGER_FAILED);
     return row->ended_ms &&
            !(view->row && retry_is_wanted(&view->signed_.definition, row->attempt, row->status));
 }

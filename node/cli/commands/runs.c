@@ -1,4 +1,5 @@
-// `runs`: history, one row per due time (or per stretch of due times that went alike).
+// `runs`: history, one row per due time (or per stretch of due times that went alike), and below it one for
+// each of its parts; where all jobs are listed, only for those that are not ok.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 #include "node/cli/job/job_time.h"
 #include "node/cli/output/grid.h"
 #include "node/cli/output/local_time.h"
+#include "node/cli/output/part_rows.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/turn.h"
@@ -39,7 +41,8 @@ static void keep(struct list *list, const struct control_run *run)
 {
     struct control_run *row = APPEND(list->rows, list->count, list->capacity);
     *row = *run;
-    const char **texts[] = {&row->job, &row->owner, &row->node, &row->reason, &row->trigger_text};
+    const char **texts[] = {&row->job,    &row->owner,        &row->node,
+                            &row->reason, &row->trigger_text, &row->part_text};
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         *texts[i] = arena_text(&list->texts, bytes_of_text(*texts[i]));
 }
@@ -56,7 +59,7 @@ static void add_turns(const struct client *client, const char *job, struct list 
     const char **nodes = base_alloc(list->count + 1, sizeof *nodes);
     size_t count = 0;
     for (size_t i = 0; i < list->count; i++)
-        if (list->rows[i].status == LEDGER_OPEN && list->rows[i].has_run)
+        if (list->rows[i].status == LEDGER_OPEN && list->rows[i].has_run && !list->rows[i].part_count)
             nodes[count++] = list->rows[i].node;
     if (count)
         queues_ask_beside(client, job, nodes, count, &list->queues);
@@ -151,14 +154,20 @@ static void add_row(const struct list *list, const struct control_run *row, stru
     if (has_taken(row))
         took = print_duration(took_ms(row));
     if (!list->has_job)
-        grid_add(grid, name_short_job(row->job));
-    if (row->count > 1)
+        grid_add(grid, row->is_part ? "" : name_short_job(row->job));
+    if (row->is_part)
+        grid_add_format(grid, "  %s", row->part_text);
+    else if (row->count > 1)
         grid_add_format(grid, "%s to %s (%llu)", due.text, describe_time(list, row->last_due_ms).text,
                         (unsigned long long)row->count);
     else
-        grid_add_format(grid, "%s%s", due.text, row->trigger == 0xffff ? " (by order)" : "");
+        grid_add_format(grid, "%s%s%s%s", due.text, row->trigger == 0xffff ? " (by order)" : "",
+                        row->part_text[0] ? ", " : "", row->part_text);
     grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
-    grid_add(grid, row->node[0] ? row->node : "-");
+    if (row->part_count)
+        grid_add_format(grid, "%u part%s", (unsigned)row->part_count, row->part_count == 1 ? "" : "s");
+    else
+        grid_add(grid, row->node[0] ? row->node : "-");
     grid_add(grid, late.text);
     grid_add(grid, took.text);
     if (list->is_long)
@@ -207,7 +216,8 @@ static void print_grid(struct list *list)
     for (size_t i = 0; i < list->count; i++)
         list->has_seconds |= list->rows[i].due_ms / 1000 % 60 || list->rows[i].last_due_ms / 1000 % 60;
     for (size_t i = 0; i < list->count; i++)
-        add_row(list, &list->rows[i], &grid);
+        if (list->has_job || !list->rows[i].is_part || list->rows[i].status != LEDGER_OK)
+            add_row(list, &list->rows[i], &grid);
     if (list->count)
         grid_print(&grid, stdout);
     grid_deinit(&grid);
@@ -264,6 +274,7 @@ static json_t *row_document(const struct list *list, const struct control_run *r
     json_object_set_new(object, "duplicate_of",
                         row->is_duplicate ? document_hex(&row->duplicate_of, sizeof row->duplicate_of)
                                           : json_null());
+    part_rows_name(object, row);
     set_usage(object, row);
     json_object_set_new(object, "queue", turn_document(find_turn(list, row)));
     return object;
@@ -271,9 +282,13 @@ static json_t *row_document(const struct list *list, const struct control_run *r
 
 static void print_document(const struct list *list, const struct control_reply *end)
 {
-    json_t *items = json_array();
-    for (size_t i = 0; i < list->count; i++)
-        json_array_append_new(items, row_document(list, &list->rows[i]));
+    json_t *items = json_array(), *parts = items;
+    for (const struct control_run *row = list->rows; list->count && row < list->rows + list->count; row++) {
+        json_t *object = row_document(list, row);
+        json_array_append_new(row->is_part ? parts : items, object);
+        if (!row->is_part)
+            json_object_set_new(object, "parts", parts = json_array());
+    }
     document_print(json_pack("{s:o, s:b, s:o}", "items", items, "complete", end->complete, "unreachable",
                              document_texts(end->unreachable, end->unreachable_count)));
 }

@@ -12,6 +12,7 @@
 #include "node/cli/output/document.h"
 #include "node/cli/output/grid.h"
 #include "node/cli/output/local_time.h"
+#include "node/cli/output/part_rows.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/turn.h"
@@ -53,7 +54,8 @@ static struct why_upstream find_run(struct client *client, const char *job, int6
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *run = &reply.is.run;
         bool is_exact = run->due_ms <= at_ms && at_ms <= run->last_due_ms;
-        if (run->due_ms > at_ms + FIND_AFTER_MS || (last.is_found && (has_exact || !is_exact)))
+        if (run->is_part || run->due_ms > at_ms + FIND_AFTER_MS ||
+            (last.is_found && (has_exact || !is_exact)))
             continue; // rows come newest first
         has_exact = is_exact;
         last = (struct why_upstream){.is_found = true,
@@ -132,6 +134,7 @@ struct telling {
     bool is_asked; // for a time
     bool has_why;
     struct control_why why; // texts live until the client sends again
+    struct part_rows parts;
     struct why_upstream upstream;
     struct queues queues;
     const struct control_turn *turn; // of its run, among those; NULL: it is in no queue
@@ -210,8 +213,10 @@ static void print_head(const struct telling *telling)
     enum terminal_colour colour =
         terminal_has_colour(stdout) ? terminal_colour_of(why->status) : TERMINAL_PLAIN;
     printf("%s%s%s", terminal_start(colour), ledger_status_text(why->status), terminal_reset(colour));
-    print_line("%s%s%s%s  (%s, due %s%s%s%s%s)", why->reason[0] ? ": " : "", why->reason,
-               why->node[0] ? ", on " : "", why->node, name_short_job(why->job), due.text, is_utc ? "" : ", ",
+    bool is_handed = why->node[0] && why->owner[0] && strcmp(why->node, why->owner) != 0;
+    print_line("%s%s%s%s%s%s  (%s, due %s%s%s%s%s)", why->reason[0] ? ": " : "", why->reason,
+               why->node[0] ? ", on " : "", why->node, is_handed ? " for its owner " : "",
+               is_handed ? why->owner : "", name_short_job(why->job), due.text, is_utc ? "" : ", ",
                is_utc ? "" : telling->zone.name, why->trigger_text[0] ? " by " : "", why->trigger_text);
 }
 
@@ -229,6 +234,9 @@ static void print_screen(const struct telling *telling)
     if (why->is_due && telling->upstream.is_found)
         print_line("since then: %s; %s runs after it ends %s", telling->upstream.text,
                    name_short_job(why->job), telling->upstream.wanted);
+    part_rows_print(&telling->parts);
+    if (telling->parts.count)
+        putchar('\n');
     if (grid_row_count(&telling->grid))
         grid_print(&telling->grid, stdout);
 }
@@ -256,6 +264,7 @@ static void print_document(struct telling *telling, const struct control_reply *
     json_object_set_new(object, "trigger",
                         why->is_due ? document_trigger(why->trigger, why->trigger_text) : json_null());
     json_object_set_new(object, "queue", turn_document(telling->turn));
+    json_object_set_new(object, "parts", part_rows_document(&telling->parts));
     json_object_set_new(object, "story", json_incref(telling->story));
     json_object_set_new(object, "complete", json_boolean(end->complete));
     json_object_set_new(object, "unreachable", document_texts(end->unreachable, end->unreachable_count));
@@ -265,7 +274,7 @@ static void print_document(struct telling *telling, const struct control_reply *
 static void find_turn(const struct client *client, struct telling *telling)
 {
     struct control_why *why = &telling->why;
-    if (!why->is_due || !why->has_run || why->status != LEDGER_OPEN)
+    if (!why->is_due || !why->has_run || why->status != LEDGER_OPEN || telling->parts.count)
         return;
     queues_ask_beside(client, why->job, &why->node, 1, &telling->queues);
     telling->turn = queues_find_run(&telling->queues, why->node, &why->run);
@@ -287,6 +296,8 @@ static int tell(struct client *client, const struct control_request *request, st
             telling->has_why = true;
             telling->why = reply.is.why;
             client_keep(client);
+        } else if (reply.kind == CONTROL_REPLY_RUN) {
+            part_rows_add(&telling->parts, &reply.is.run);
         } else if (reply.kind == CONTROL_REPLY_STORY) {
             take_story(telling, &reply.is.story);
         }
@@ -353,6 +364,7 @@ int commands_why(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = ask(line, name, &telling);
     json_decref(telling.story);
+    part_rows_deinit(&telling.parts);
     queues_deinit(&telling.queues);
     grid_deinit(&telling.grid);
     return status;

@@ -114,7 +114,7 @@ const char *job_spread_find_fault(const struct definition *definition)
 {
     enum parts_kind kind = definition->parts.kind;
     if (kind && kind != PARTS_SHARDS && definition->node[0])
-        return "`node` names one node, and it is to run on several; choose them with `where`";
+        return "it is to run on several nodes, and `node` names one node; choose them with `where`";
     if (kind && (due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE) ||
                  due_count_kind(definition, DEFINITION_MEMBER)))
         return "what one machine sees of a boot, file or member cannot start shards, N nodes or `rolling`; "

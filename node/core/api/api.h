@@ -78,8 +78,11 @@ void api_look_again(struct api *api, struct answer *answer); // what became of t
 // `trigger_text`: room for the words of its trigger, which the row points to.
 struct control_run api_run_row(struct api *api, const struct history_due *due,
                                char trigger_text[TRIGGER_TEXT_SIZE]);
+// A row for each part of a whole, among what was gathered and sorted.
+void api_reply_parts(struct api *api, const struct answer *answer, const struct history_due *whole);
 // Afterwards each due time that was gathered is told once, with the verdict of the stretch it lay in.
 void api_part_history(const struct api *api, struct answer *answer);
+void api_sort_history(struct api *api, struct answer *answer); // and notes what runs now
 
 // api_logs.c
 void api_logs(struct api *api, uint64_t client, const struct control_request *request);

@@ -50,17 +50,24 @@ static bool may_have_said_something(const struct api *api, const struct answer *
            answer_is_live(answer, &run->run) || fleet_is_gone(api->fleet, &run->executor);
 }
 
-// The run to show: the one asked for, or the newest that has started.
-static const struct history_run *choose(struct api *api, struct answer *answer)
+struct chosen {
+    const struct history_due *due;
+    const struct history_run *run; // NULL: none
+};
+
+// The newest run that has started; for a part, its whole.
+static struct chosen choose(const struct api *api, const struct answer *answer)
 {
-    history_sort(&answer->gather);
     for (size_t i = 0; i < answer->gather.count; i++) {
         const struct history_due *due = &answer->gather.items[i];
         const struct history_run *run = history_deciding_run(due);
-        if (run && may_have_said_something(api, answer, due, run))
-            return run;
+        if (!run || !may_have_said_something(api, answer, due, run))
+            continue;
+        while (due->is_part)
+            due--;
+        return (struct chosen){due, history_deciding_run(due)};
     }
-    return NULL;
+    return (struct chosen){0};
 }
 
 static void page_done(struct api *api, struct answer *answer)
@@ -98,16 +105,16 @@ void api_drained(struct api *api, uint64_t client)
 }
 
 // The run whose id begins as asked.
-static const struct history_run *find_prefix(const struct answer *answer)
+static struct chosen find_prefix(const struct answer *answer)
 {
     for (size_t i = 0; i < answer->gather.count; i++)
         for (size_t k = 0; k < answer->gather.items[i].run_count; k++) {
             char hex[2 * RUN_ID_SIZE + 1];
             hex_encode(answer->gather.items[i].runs[k].run.b, RUN_ID_SIZE, hex);
             if (strncmp(hex, answer->run_prefix, strlen(answer->run_prefix)) == 0)
-                return &answer->gather.items[i].runs[k];
+                return (struct chosen){&answer->gather.items[i], &answer->gather.items[i].runs[k]};
         }
-    return NULL;
+    return (struct chosen){0};
 }
 
 void api_logs_done(struct api *api, struct answer *answer)
@@ -116,8 +123,13 @@ void api_logs_done(struct api *api, struct answer *answer)
         page_done(api, answer);
         return;
     }
-    const struct history_run *run = answer->run_prefix[0] ? find_prefix(answer) : choose(api, answer);
-    if (run) {
+    api_sort_history(api, answer);
+    const struct chosen chosen = answer->run_prefix[0] ? find_prefix(answer) : choose(api, answer);
+    const struct history_run *run = chosen.run;
+    if (run && chosen.due->part_count) {
+        api_reply_parts(api, answer, chosen.due);
+        answer_finish(api->answers, answer, 0);
+    } else if (run) {
         answer->run = run->run;
         answer->output_bytes = run->output_bytes;
         answer->run_is_known = true;

@@ -110,6 +110,38 @@ static const char *limit_reason(const struct history_due *due)
     return due->reason && ending_is_of_limit(due->reason) ? due->reason : "";
 }
 
+// A rollout that stopped has failed until it is resumed; then parts are claimed again.
+static bool goes_on(const struct history_due *whole, const struct history_run *run)
+{
+    if (whole->verdict != LEDGER_OPEN || run->status == LEDGER_OK || !history_has_open_attempt(whole))
+        return false;
+    for (const struct history_due *part = whole + 1; part <= whole + whole->part_count; part++)
+        if (part->run_count && part->runs[part->run_count - 1].claimed_ms > run->ended_ms)
+            return true;
+    return false;
+}
+
+// It ran nowhere, from the start of its first part on, and said what they said.
+static void tell_whole(const struct history_due *whole, const struct history_run *run,
+                       struct control_run *row)
+{
+    row->part_count = (uint32_t)whole->part_count;
+    row->node = "";
+    row->exit_code = -1;
+    row->started_ms = 0;
+    for (const struct history_due *part = whole + 1; part <= whole + whole->part_count; part++)
+        for (const struct history_run *of = part->runs; of < part->runs + part->run_count; of++) {
+            if (of->started_ms && (!row->started_ms || of->started_ms < row->started_ms))
+                row->started_ms = of->started_ms;
+            row->output_bytes += of->output_bytes;
+        }
+    if (row->status != LEDGER_OPEN && !goes_on(whole, run))
+        return;
+    row->status = LEDGER_OPEN;
+    row->ended_ms = 0;
+    row->reason = "its parts are under way";
+}
+
 struct control_run api_run_row(struct api *api, const struct history_due *due,
                                char trigger_text[TRIGGER_TEXT_SIZE])
 {
@@ -125,6 +157,9 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
                               .trigger = due->key.trigger,
                               .trigger_text = trigger_text,
                               .cause = due->key.cause,
+                              .is_part = due->is_part,
+                              .part_number = parts_place_of(&due->key.target).number,
+                              .part_text = "",
                               .owner = "",
                               .node = "",
                               .reason = due->reason ? due->reason : "",
@@ -155,6 +190,8 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
         row.reason = run->reason;
     if (row.status == LEDGER_FAILED && !row.reason[0])
         row.reason = limit_reason(due);
+    if (due->part_count)
+        tell_whole(due, run, &row);
     return row;
 }
 
@@ -162,6 +199,38 @@ static void reply_row(struct api *api, const struct answer *answer, const struct
 {
     struct control_reply reply = {.kind = CONTROL_REPLY_RUN, .is.run = *row};
     answer_reply(api->answers, answer->client, &reply);
+}
+
+enum { PART_TEXT_ROOM = NAME_ROOM + 16 };
+
+static void name_part(const struct api *api, const struct history_due *due, char text[PART_TEXT_ROOM])
+{
+    const struct parts_place place = parts_place_of(&due->key.target);
+    const struct job *job = jobs_find(api->jobs, due->job);
+    const struct definition *definition = job && place.number ? jobs_definition(api->jobs, job) : NULL;
+    text[0] = 0;
+    if (place.number)
+        snprintf(text, PART_TEXT_ROOM, "%s %u/%u",
+                 definition && definition->parts.kind == PARTS_SHARDS ? "shard" : "part", place.number,
+                 place.count);
+    else if (due->is_part)
+        snprintf(text, PART_TEXT_ROOM, "node %s", fleet_node_name(api->fleet, &due->key.target));
+}
+
+static void reply_due(struct api *api, const struct answer *answer, const struct history_due *due)
+{
+    char trigger[TRIGGER_TEXT_SIZE], part[PART_TEXT_ROOM];
+    struct control_run row = api_run_row(api, due, trigger);
+    name_part(api, due, part);
+    row.part_text = part;
+    reply_row(api, answer, &row);
+}
+
+void api_reply_parts(struct api *api, const struct answer *answer, const struct history_due *whole)
+{
+    for (const struct history_due *part = whole + 1; part <= whole + whole->part_count; part++)
+        if (!answer->failed || history_status(part) != LEDGER_OK)
+            reply_due(api, answer, part);
 }
 
 // Every attempt of a due time that ran more than once; the first is what the others double.
@@ -175,8 +244,11 @@ static void reply_duplicates(struct api *api, const struct answer *answer, const
         struct history_due alone = *due;
         alone.runs = &due->runs[i];
         alone.run_count = 1;
-        char trigger[TRIGGER_TEXT_SIZE];
+        char trigger[TRIGGER_TEXT_SIZE], part[PART_TEXT_ROOM];
         struct control_run row = api_run_row(api, &alone, trigger);
+        name_part(api, due, part);
+        row.part_text = part;
+        row.is_part = false; // its whole is not told
         row.is_duplicate = first != NULL;
         if (first)
             row.duplicate_of = first->run;
@@ -211,30 +283,45 @@ void api_part_history(const struct api *api, struct answer *answer)
     history_part(&answer->gather, find_trigger, api);
 }
 
+void api_sort_history(struct api *api, struct answer *answer)
+{
+    for (size_t i = 0; i < answer->gather.count; i++)
+        add_live(api, answer, &answer->gather.items[i]);
+    history_sort(&answer->gather);
+}
+
+// No command runs for a whole, so it never runs twice; its parts may.
+static bool is_asked_for(struct api *api, const struct answer *answer, const struct history_due *due)
+{
+    char trigger[TRIGGER_TEXT_SIZE];
+    if (history_time_ms(due) > api->self->wall_ms)
+        return false;
+    if (answer->duplicates ? due->part_count || !history_duplicate_count(due) : due->is_part)
+        return false;
+    if (!answer->failed)
+        return true;
+    enum ledger_status status = due->part_count ? api_run_row(api, due, trigger).status : history_status(due);
+    return status != LEDGER_OK && status != LEDGER_OPEN;
+}
+
 void api_runs_done(struct api *api, struct answer *answer)
 {
     api_part_history(api, answer);
-    for (size_t i = 0; i < answer->gather.count; i++)
-        add_live(api, answer, &answer->gather.items[i]);
+    api_sort_history(api, answer);
     if (!answer->run_prefix[0])
         history_join(&answer->gather, find_trigger, api);
     history_sort(&answer->gather);
     size_t shown = 0;
     for (size_t i = 0; i < answer->gather.count && shown < answer->limit; i++) {
         const struct history_due *due = &answer->gather.items[i];
-        enum ledger_status status = history_status(due);
-        if (history_time_ms(due) > api->self->wall_ms ||
-            (answer->failed && (status == LEDGER_OK || status == LEDGER_OPEN)))
-            continue;
-        if (answer->duplicates && !history_duplicate_count(due))
+        if (!is_asked_for(api, answer, due))
             continue;
         shown++;
         if (answer->duplicates) {
             reply_duplicates(api, answer, due);
         } else {
-            char trigger[TRIGGER_TEXT_SIZE];
-            struct control_run row = api_run_row(api, due, trigger);
-            reply_row(api, answer, &row);
+            reply_due(api, answer, due);
+            api_reply_parts(api, answer, due);
         }
     }
     answer_finish(api->answers, answer, 0);
@@ -264,12 +351,18 @@ static bool is_given_up(const struct api *api, const struct answer *answer, cons
     return !due && row && api->self->wall_ms - row->order.not_after_ms > ANSWER_WAIT_LONGEST_MS;
 }
 
-// A failure that is tried again: the next attempt is claimed and has not ended.
-static bool is_tried_again(const struct history_due *due)
+// A failure may be tried again. The next attempt of a rollout that stopped waits for a person, and so is not
+// waited for; parts may be heard of before their whole.
+static bool is_settled(struct api *api, const struct history_due *due)
 {
-    if (due->run_count == 0 || due->verdict != LEDGER_OPEN || history_status(due) == LEDGER_OK)
+    const struct job *job = jobs_find(api->jobs, due->job);
+    const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
+    enum ledger_status status = history_status(due);
+    if (status == LEDGER_OPEN || (definition && definition->parts.kind && !node_id_is_zero(&due->key.target)))
         return false;
-    return due->runs[due->run_count - 1].status == LEDGER_OPEN;
+    if (due->part_count)
+        return !goes_on(due, history_deciding_run(due));
+    return status == LEDGER_OK || due->verdict != LEDGER_OPEN || !history_has_open_attempt(due);
 }
 
 // Answers when the order's run is settled; keeps waiting otherwise.
@@ -282,16 +375,15 @@ void api_wait_done(struct api *api, struct answer *answer)
                      "no node took it up in the time it was given; `katydid members` shows who is away");
         return;
     }
-    if (!due || history_status(due) == LEDGER_OPEN || is_tried_again(due)) {
+    if (!due || !is_settled(api, due)) {
         answer->stage = ANSWER_WAITING;
         answer->poll_ms = api->self->now_ms + ANSWER_WAIT_POLL_MS;
         history_deinit(&answer->gather);
         return;
     }
-    char trigger[TRIGGER_TEXT_SIZE];
-    struct control_run row = api_run_row(api, due, trigger);
-    reply_row(api, answer, &row);
-    answer_close(api->answers, answer, row.status == LEDGER_OK ? 0 : 1, "%s", "");
+    reply_due(api, answer, due);
+    api_reply_parts(api, answer, due);
+    answer_close(api->answers, answer, history_status(due) == LEDGER_OK ? 0 : 1, "%s", "");
 }
 
 void api_look_again(struct api *api, struct answer *answer)

@@ -125,6 +125,19 @@ void api_why(struct api *api, uint64_t client, const struct control_request *req
     ask_fleet(api->intake, answer, &query);
 }
 
+// No command runs for a whole: it has an end, and no start.
+static void tell_whole(struct answer *answer, const struct history_run *run)
+{
+    const uint64_t stamp = UINT64_MAX - 1;
+    const struct answer_line claimed = {.at_ms = run->claimed_ms, .stamp = stamp, .node = run->owner};
+    const struct answer_line ended = {.at_ms = run->ended_ms, .stamp = stamp, .node = run->executor};
+    if (run->claimed_ms && run->attempt == 1)
+        add_line(answer, &claimed, "claimed it, to see to its parts");
+    if (run->status != LEDGER_OPEN)
+        add_line(answer, &ended, "%s%s%s", ledger_status_text(run->status), run->reason[0] ? ": " : "",
+                 run->reason);
+}
+
 static void tell_run(struct api *api, struct answer *answer, const struct history_run *run)
 {
     char id[2 * RUN_ID_SIZE + 1];
@@ -135,9 +148,10 @@ static void tell_run(struct api *api, struct answer *answer, const struct histor
     const struct answer_line claimed = {.at_ms = run->claimed_ms, .stamp = stamp, .node = run->owner};
     const struct answer_line started = {.at_ms = run->started_ms, .stamp = stamp, .node = run->executor};
     const struct answer_line ended = {.at_ms = run->ended_ms, .stamp = stamp, .node = run->executor};
+    bool is_handed = !node_id_equal(&run->owner, &run->executor);
     if (run->claimed_ms)
-        add_line(answer, &claimed, "claimed attempt %u for %s", run->attempt,
-                 fleet_node_name(api->fleet, &run->executor));
+        add_line(answer, &claimed, "%s attempt %u %s %s", is_handed ? "handed" : "claimed", run->attempt,
+                 is_handed ? "to" : "for", fleet_node_name(api->fleet, &run->executor));
     if (run->started_ms)
         add_line(answer, &started, "started run %s", id);
     if (run->status == LEDGER_OPEN)
@@ -189,8 +203,12 @@ static void tell_order(struct api *api, struct answer *answer, const struct hist
 static void tell_due(struct api *api, struct answer *answer, const struct history_due *due)
 {
     tell_order(api, answer, due);
-    for (size_t i = 0; i < due->run_count; i++)
-        tell_run(api, answer, &due->runs[i]);
+    for (size_t i = 0; i < due->run_count; i++) {
+        if (due->part_count)
+            tell_whole(answer, &due->runs[i]);
+        else
+            tell_run(api, answer, &due->runs[i]);
+    }
     const struct answer_line judged = {.at_ms = due->at_ms, .node = due->judge};
     if (due->verdict != LEDGER_OPEN && due->count > 1)
         add_line(answer, &judged, "%s, as one of %llu due times: %s", ledger_status_text(due->verdict),
@@ -335,6 +353,8 @@ static const struct history_due *choose(const struct api *api, const struct answ
     for (size_t i = 0; i < answer->gather.count; i++) {
         const struct history_due *due = &answer->gather.items[i];
         int64_t time_ms = history_time_ms(due);
+        if (due->is_part)
+            continue;
         if (answer->at_ms ? time_ms == answer->at_ms && due->count == 1 : time_ms <= api->self->wall_ms)
             return due;
         if (answer->at_ms && due->count > 1 && time_ms <= answer->at_ms && answer->at_ms <= due->last_due_ms)
@@ -365,7 +385,7 @@ static int64_t newest_ms(const struct api *api, const struct answer *answer, con
 void api_why_done(struct api *api, struct answer *answer)
 {
     api_part_history(api, answer);
-    history_sort(&answer->gather);
+    api_sort_history(api, answer);
     const struct history_due *due = choose(api, answer);
     if (answer->stage == ANSWER_GATHERING) {
         if (!answer->at_ms) {
@@ -382,6 +402,8 @@ void api_why_done(struct api *api, struct answer *answer)
     if (due)
         tell_due(api, answer, due);
     reply_why(api, answer, due);
+    if (due)
+        api_reply_parts(api, answer, due);
     reply_lines(api, answer, due);
     answer_finish(api->answers, answer, 0);
 }

@@ -2,6 +2,7 @@
 
 #include "node/core/event.h"
 #include "node/core/ledger/row.h"
+#include "proto/parts.h"
 #include "proto/sorted.h"
 
 #include <stdlib.h>
@@ -127,11 +128,60 @@ void history_row(struct history *gather, const struct event_row *row, const stru
         note_verdict(gather, row, holder);
 }
 
-int64_t history_time_ms(const struct history_due *due)
+static int64_t own_time_ms(const struct history_due *due)
 {
     if (due->key.due_ms || !due->run_count)
         return due->key.due_ms ? due->key.due_ms : due->at_ms;
     return due->runs[0].claimed_ms ? due->runs[0].claimed_ms : due->runs[0].started_ms;
+}
+
+int64_t history_time_ms(const struct history_due *due)
+{
+    return due->is_part ? due->whole_ms : own_time_ms(due);
+}
+
+// Equal: they differ in their targets alone.
+static int compare_kin(const struct history_due *left, const struct history_due *right)
+{
+    struct known_key key = right->key;
+    int order = strcmp(left->job, right->job);
+    key.target = left->key.target;
+    if (!order)
+        order = (left->life > right->life) - (left->life < right->life);
+    return order ? order : known_key_compare(&left->key, &key);
+}
+
+// The whole has no target, and comes first.
+static int by_kin(const void *a, const void *b)
+{
+    const struct history_due *left = a, *right = b;
+    int order = compare_kin(left, right);
+    return order ? order : memcmp(&left->key.target, &right->key.target, sizeof left->key.target);
+}
+
+static void find_parts(struct history *gather)
+{
+    struct history_due *whole = NULL;
+    qsort(gather->items, gather->count, sizeof *gather->items, by_kin);
+    for (struct history_due *due = gather->items; due < gather->items + gather->count; due++) {
+        bool has_target = !node_id_is_zero(&due->key.target);
+        due->part_count = 0;
+        due->is_part = has_target && whole && due->count == 1 && compare_kin(whole, due) == 0;
+        if (due->is_part) {
+            due->whole_ms = own_time_ms(whole);
+            whole->part_count++;
+        } else if (!has_target && due->run_count) {
+            whole = due;
+        }
+    }
+}
+
+// Numbered parts go by their numbers, which their targets do too; those of a rollout as they had their turn.
+static int64_t turn_ms(const struct history_due *due)
+{
+    if (!due->is_part || parts_place_of(&due->key.target).number)
+        return due->part_count ? -1 : 0;
+    return due->run_count ? due->runs[0].claimed_ms : due->at_ms;
 }
 
 static int newest_first(const void *a, const void *b)
@@ -140,14 +190,49 @@ static int newest_first(const void *a, const void *b)
     int64_t left_ms = history_time_ms(left), right_ms = history_time_ms(right);
     if (left_ms != right_ms)
         return left_ms > right_ms ? -1 : 1;
-    int order = strcmp(left->job, right->job);
-    return order ? order : known_key_compare(&left->key, &right->key);
+    int order = compare_kin(left, right);
+    if (!order)
+        order = (left->is_part || left->part_count) - (right->is_part || right->part_count);
+    if (!order)
+        order = (turn_ms(left) > turn_ms(right)) - (turn_ms(left) < turn_ms(right));
+    return order ? order : by_kin(a, b);
 }
 
 void history_sort(struct history *gather)
 {
-    if (gather->count)
-        qsort(gather->items, gather->count, sizeof *gather->items, newest_first);
+    if (!gather->count)
+        return;
+    find_parts(gather);
+    qsort(gather->items, gather->count, sizeof *gather->items, newest_first);
+}
+
+bool history_is_superseded(const struct history_due *due, const struct history_run *run)
+{
+    if (run->status != LEDGER_OPEN || run->is_live || !node_id_equal(&run->owner, &run->executor))
+        return false;
+    for (const struct history_run *other = due->runs; other < due->runs + due->run_count; other++)
+        if (other->attempt == run->attempt && node_id_equal(&other->owner, &run->owner) &&
+            !node_id_equal(&other->executor, &run->executor))
+            return true;
+    return false;
+}
+
+bool history_has_open_attempt(const struct history_due *due)
+{
+    for (size_t i = due->run_count; i-- > 0 && due->runs[i].attempt == due->runs[due->run_count - 1].attempt;)
+        if (due->runs[i].status != LEDGER_OPEN)
+            return false;
+    return due->run_count > 0;
+}
+
+// A whole that stopped and went on is what it came to in the end.
+static bool decides_over(const struct history_due *due, const struct history_run *run,
+                         const struct history_run *earlier)
+{
+    if (due->part_count && run->status != LEDGER_OPEN && earlier->status != LEDGER_OK &&
+        run->attempt > earlier->attempt)
+        return true;
+    return run->status > earlier->status || (run->status == earlier->status && run->status == LEDGER_OPEN);
 }
 
 const struct history_run *history_deciding_run(const struct history_due *due)
@@ -155,8 +240,7 @@ const struct history_run *history_deciding_run(const struct history_due *due)
     const struct history_run *deciding = NULL;
     for (size_t i = 0; i < due->run_count; i++) {
         const struct history_run *run = &due->runs[i];
-        if (!deciding || run->status > deciding->status ||
-            (run->status == deciding->status && run->status == LEDGER_OPEN))
+        if (!history_is_superseded(due, run) && (!deciding || decides_over(due, run, deciding)))
             deciding = run;
     }
     return deciding;

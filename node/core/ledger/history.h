@@ -3,6 +3,8 @@
 // Rows come in any order, from this disk and from other nodes, the same one more than once. A due
 // time's row shows the attempt that decides its outcome: the one that ended best, else the latest. Which
 // disks have it is counted along, so people see how many copies there are.
+//
+// A due time with parts (proto/parts.h) has a row for the whole and one for each part.
 #ifndef NODE_CORE_LEDGER_HISTORY_H
 #define NODE_CORE_LEDGER_HISTORY_H
 
@@ -42,6 +44,10 @@ struct history_due {
     uint64_t count;      // due times in the stretch; 1: a single one
     int64_t at_ms;
     uint64_t verdict_holders; // bit i: history.sources[i] has it
+    // As history_sort found it:
+    size_t part_count; // of a whole: so many parts stand right behind it
+    bool is_part;      // of a whole that is here
+    int64_t whole_ms;  // then: the time of that
 };
 
 enum { HISTORY_SOURCE_MAX = 64 };
@@ -56,7 +62,7 @@ struct history {
 void history_deinit(struct history *gather);
 // Adds a claim, result or verdict; other rows are ignored. `source` has the row on its disk.
 void history_row(struct history *gather, const struct event_row *row, const struct node_id *source);
-void history_sort(struct history *gather); // newest due time first
+void history_sort(struct history *gather); // newest due time first; parts behind their whole, in their order
 
 // --- stretches: due times under one verdict (history_stretch.c) ---
 
@@ -74,6 +80,10 @@ void history_join(struct history *gather, history_find_trigger *find_trigger, co
 // --- one due time ---
 
 int64_t history_time_ms(const struct history_due *due); // its due time, or when its order came
+// Its owner had claimed it for itself and then handed the attempt to another node: it is no run.
+bool history_is_superseded(const struct history_due *due, const struct history_run *run);
+// Its last attempt is claimed and has not ended.
+bool history_has_open_attempt(const struct history_due *due);
 // The attempt that decides; NULL when there is none (a verdict only).
 const struct history_run *history_deciding_run(const struct history_due *due);
 // The higher of what that attempt came to and of the verdict; open: nothing is known yet.

@@ -221,7 +221,8 @@ static int by_series(const void *a, const void *b)
 
 static bool never_ran(const struct history_due *due)
 {
-    bool ran = due->verdict == LEDGER_OPEN || due->count == 0 || !hash_is_zero(&due->key.cause);
+    bool ran = due->verdict == LEDGER_OPEN || due->count == 0 || !hash_is_zero(&due->key.cause) ||
+               due->is_part || due->part_count;
     for (size_t i = 0; i < due->run_count; i++)
         ran |= due->runs[i].status != LEDGER_OPEN || due->runs[i].is_live;
     return !ran;
@@ -275,6 +276,7 @@ void history_join(struct history *gather, history_find_trigger *find_trigger, co
     size_t kept = 0;
     if (!gather->count)
         return;
+    history_sort(gather); // parts stay with their whole
     qsort(gather->items, gather->count, sizeof *gather->items, by_series);
     for (size_t i = 1; i < gather->count; i++) {
         struct history_due *stretch = &gather->items[kept], *due = &gather->items[i];

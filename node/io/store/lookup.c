@@ -6,6 +6,7 @@
 #include "node/core/ledger/row.h"
 #include "node/io/store/job_records.h"
 #include "node/io/store/series.h"
+#include "proto/parts.h"
 
 static int gather(struct reading *reading, const char *sql, const struct sql_value *values)
 {
@@ -120,7 +121,12 @@ static sqlite3_stmt *prepare_series(struct reading *reading, const char *sql, co
 
 static int gather_series(struct reading *reading, const struct series *series)
 {
-    sqlite3_stmt *statement = prepare_series(reading, SERIES_ITEMS, series);
+    static const char with_parts[] =
+        "SELECT ledger, position, run FROM item WHERE" SERIES_KIN "AND" SERIES_NEAR
+        "UNION ALL SELECT ledger, position, run FROM item INDEXED BY item_long WHERE" SERIES_KIN
+        "AND" SERIES_FAR;
+    sqlite3_stmt *statement =
+        prepare_series(reading, node_id_is_zero(&series->first.target) ? with_parts : SERIES_ITEMS, series);
     return count_work(reading, statement, reading_gather(reading, statement));
 }
 
@@ -144,8 +150,34 @@ struct walk {
     bool sees_all;       // items between the query's times; else those of a listed one are looked up
     struct series *open; // owned: listed ones that the walk has not left behind
     size_t open_count, open_capacity;
-    size_t listed_count; // one above the limit: there are more
+    size_t listed_count;  // one above the limit: there are more
+    struct series looked; // the last whole that was looked for
+    bool is_found;
 };
+
+// A part stands for its whole. What names a node is a part where there is a whole, else of a job on each
+// node.
+static int go_to_whole(struct reading *reading, struct walk *walk, struct series *series)
+{
+    static const char sql[] = "SELECT 1 FROM item WHERE" SERIES_IS "AND last = ?8 AND kind <> 67 LIMIT 1";
+    struct series whole = *series;
+    bool is_part = parts_place_of(&series->first.target).number;
+    whole.first.target = (struct node_id){{0}};
+    if (!is_part && !node_id_is_zero(&series->first.target)) {
+        if (walk->looked.last_ms != whole.last_ms || !series_overlap(&walk->looked, &whole)) {
+            int64_t found = 0;
+            int outcome = database_number(reading->database, sql, SQL_VALUES(SERIES_VALUES(&whole)), &found);
+            if (outcome)
+                return outcome;
+            walk->looked = whole;
+            walk->is_found = found;
+        }
+        is_part = walk->is_found;
+    }
+    if (is_part)
+        *series = whole;
+    return 0;
+}
 
 static bool is_listed(struct walk *walk, const struct series *series)
 {
@@ -186,7 +218,8 @@ static int walk_items(struct reading *reading, struct walk *walk, sqlite3_stmt *
     while (!outcome && !*ret_more && database_next(reading->database, statement, &outcome)) {
         struct series series;
         series_read(statement, &series);
-        if (!is_listed(walk, &series))
+        outcome = go_to_whole(reading, walk, &series);
+        if (!outcome && !is_listed(walk, &series))
             outcome = list(reading, walk, &series);
         reading->step_count += walk->open_count / 8; // a comparison costs less than a step
         outcome = count_work(reading, statement, outcome);

@@ -15,7 +15,8 @@ enum {
 // Everything a node must know at its start; see store_start. Returns what database_run returns.
 int lookup_load(struct database *database, int64_t wall_ms, const struct reading_sink *sink) WARN_UNUSED;
 
-// Items come with all others of the same due times. *ret_more: the limit cut the answer.
+// Items come with all others of the same due times, and of their parts (proto/parts.h), which the limit
+// does not count. *ret_more: the limit cut the answer.
 // STORE_TOO_MUCH: it was given up, and nothing is told.
 int lookup_query(struct database *database, const struct effect_query *query, const struct reading_sink *sink,
                  bool *ret_more) WARN_UNUSED;

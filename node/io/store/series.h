@@ -19,6 +19,7 @@ struct series {
         SQL_NODE((series)->first.target), SQL_HASH((series)->first.cause),                                   \
         SQL_NUMBER((series)->first.due_ms), SQL_NUMBER((series)->last_ms)
 #define SERIES_IS      " job = ?1 AND life = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5 AND cause IS ?6 "
+#define SERIES_KIN     " job = ?1 AND life = ?2 AND version = ?3 AND trigger = ?4 AND cause IS ?6 " // any target
 #define SERIES_COLUMNS " job, life, version, trigger, target, cause, first, last "
 #define SERIES_SAME(a, b)                                                                                    \
 #a ".job = " #b ".job AND " #a ".life = " #b ".life AND " #a ".version = " #b ".version AND " #a         \

@@ -8,6 +8,7 @@
 #include "node/io/store/packet.h"
 #include "node/io/store/reading.h"
 #include "node/io/store/series.h"
+#include "proto/parts.h"
 
 enum { PACK_LEVEL = 1 };
 
@@ -44,14 +45,24 @@ static void item_of(const struct packet *packet, size_t index, struct item *ret_
 }
 
 // What an order or event caused has no due time. All its items get the time of the first one stored,
-// so that they are found together.
+// so that they are found together; and so do its parts, so that they count as one due time.
 static int settle_moment(struct database *database, struct item *item)
 {
     if (hash_is_zero(&item->series.first.cause) || item->series.first.due_ms != 0)
         return 0;
-    int64_t moment_ms = item->at_ms;
+    static const char of_kin[] =
+        "SELECT first FROM item WHERE cause = ?6 AND" SERIES_KIN "AND (?9 OR target = x'') LIMIT 1";
+    const struct node_id *target = &item->series.first.target;
+    bool has_kin =
+        node_id_is_zero(target) || parts_place_of(target).number; // else only where there is a whole
+    int64_t moment_ms = INT64_MIN;
     int outcome = database_number(database, "SELECT first FROM item WHERE cause = ?6 AND" SERIES_IS "LIMIT 1",
                                   SQL_VALUES(SERIES_VALUES(&item->series)), &moment_ms);
+    if (!outcome && moment_ms == INT64_MIN) {
+        moment_ms = item->at_ms;
+        outcome = database_number(database, of_kin,
+                                  SQL_VALUES(SERIES_VALUES(&item->series), SQL_NUMBER(has_kin)), &moment_ms);
+    }
     item->series.first.due_ms = item->series.last_ms = moment_ms;
     return outcome;
 }

@@ -1,0 +1,22 @@
+// part_rows.h - the parts of one due time (proto/parts.h) as the agent told them: a line or an object each.
+#ifndef NODE_CLI_OUTPUT_PART_ROWS_H
+#define NODE_CLI_OUTPUT_PART_ROWS_H
+
+#include "node/cli/output/document.h"
+#include "proto/control.h"
+
+struct part_rows {            // zeroed at first
+    struct control_run *rows; // owned; of their texts node, reason and part_text are kept
+    size_t count, capacity;
+    struct arena texts;
+};
+
+void part_rows_add(struct part_rows *parts, const struct control_run *row);
+void part_rows_deinit(struct part_rows *parts);
+
+void part_rows_print(const struct part_rows *parts); // a table; without parts nothing
+json_t *part_rows_document(const struct part_rows *parts);
+// Sets `part`, its name, and `shard`, what its command is told; null where it has none.
+void part_rows_name(json_t *object, const struct control_run *row);
+
+#endif
