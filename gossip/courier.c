@@ -74,6 +74,12 @@ static void parcel_add(struct parcel *parcel, uint8_t class, struct bytes data)
         packet_add_item(&parcel->items, class, data);
 }
 
+static void parcel_add_load(struct parcel *parcel)
+{
+    if (parcel->gossip->load)
+        parcel_add(parcel, PACKET_FILLING, bytes_of(&parcel->gossip->load, 1));
+}
+
 static void parcel_add_alive(struct parcel *parcel, const struct node_id *about, struct bytes envelope)
 {
     struct buffer item = {0};
@@ -153,6 +159,7 @@ void courier_ping(struct gossip *gossip, const struct courier_stop *stop, uint32
     bool is_trial = is_on_trial(&parcel, node);
     if (is_trial)
         parcel.size_max = PACKET_SIZE_MAX;
+    parcel_add_load(&parcel);
     if (parcel.packet.whole && self->record.size) // it may not know us, or not where we are
         parcel_add_alive(&parcel, &self->id, buffer_view(&self->record));
     if (node)
@@ -184,6 +191,7 @@ void courier_ack(struct gossip *gossip, const struct courier_stop *stop, const s
     parcel.packet.whole = !is_equal_summary(ping, &summary);
     parcel.packet.wall_ms = (uint64_t)MAX_OF(gossip->wall_ms, 0) & UINT64_C(0x7fffffffffff);
     parcel.packet.is_doubted = !members_find(&gossip->members, &gossip->members.self)->clock_trusted;
+    parcel_add_load(&parcel);
     // Another process with this node's key may ask, whom no news about it reach: it hears them here.
     bool is_told = node && node->record.size && parcel.packet.whole;
     if (is_told && stop->over_stream)

@@ -380,6 +380,18 @@ void gossip_moved(struct gossip *gossip)
     judge_moved(gossip);
 }
 
+void gossip_set_free_slots(struct gossip *gossip, size_t count)
+{
+    gossip->load = (uint8_t)(MIN_OF(count, (size_t)UINT8_MAX - 1) + 1);
+}
+
+void gossip_note_free_slots(struct gossip *gossip, const struct node_id *id, uint8_t count)
+{
+    struct members_node *node = members_find(&gossip->members, id);
+    if (node)
+        node->free_slots = count;
+}
+
 void gossip_set_table(struct gossip *gossip, const struct packet_fingerprint *table)
 {
     if (packet_fingerprint_equal(&gossip->summary.table, table))

@@ -106,6 +106,11 @@ void gossip_refute(struct gossip *gossip);
 // The same, of its addresses: everybody is asked soon, and told of them.
 void gossip_moved(struct gossip *gossip);
 
+// Load rides on pings and acks: how many more runs this node could start at once.
+void gossip_set_free_slots(struct gossip *gossip, size_t count);
+// What was learnt of another's in some other way; it holds until its next ping.
+void gossip_note_free_slots(struct gossip *gossip, const struct node_id *id, uint8_t count);
+
 // What this node has, for comparison with others.
 void gossip_set_table(struct gossip *gossip, const struct packet_fingerprint *table);
 void gossip_set_authority(struct gossip *gossip, uint64_t number, const struct hash *head);

@@ -67,6 +67,8 @@ static void hear_items(struct gossip *gossip, const struct node_id *from, struct
             hear_alive(gossip, from, &item);
         else if (item.class == RUMOR_LEAVE || item.class == RUMOR_SUSPICION || item.class >= RUMOR_NEWS)
             deliver(gossip, from, &item, GOSSIP_NOT_VOUCHED);
+        else if (item.class == PACKET_FILLING && item.data.size == 1 && item.data.data[0])
+            gossip_note_free_slots(gossip, from, item.data.data[0] - 1);
     }
 }
 

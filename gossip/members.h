@@ -87,6 +87,7 @@ struct members_node {
     struct clock_offset clock;
     uint64_t clock_since_ms; // what was asked before then tells of a clock that was set since
     int64_t clock_before_ms; // theirs minus ours as it was measured last, of whatever process
+    uint8_t free_slots;      // as its last ping or ack said
     bool clock_doubted;      // by itself, as an ack said: the claim that says so may still be on its way
 
     // Bookkeeping of gossip/.

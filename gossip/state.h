@@ -31,6 +31,7 @@ struct gossip {
     struct state_seen seen[STATE_SEEN_COUNT];
     struct outputs outbox;
 
+    uint8_t load;                  // as proto/packet.h tells it; 0: nothing is told
     struct packet_summary summary; // without the members, which are asked each time
     uint64_t round_ms;             // of the next round of retelling
     uint64_t pushed_ms;            // of the last push of urgent news

@@ -155,6 +155,33 @@ void message_offer_encode(const struct message_offer *offer, struct buffer *out)
     buffer_add(out, offer->ids, offer->count * HASH_SIZE);
 }
 
+int message_tell_decode(struct bytes body, struct message_tell *ret)
+{
+    struct reader reader;
+    struct arena arena = {0};
+    struct ledger_claim *claims;
+    size_t count;
+    reader_init(&reader, body);
+    uint8_t word = reader_u8(&reader), is_overdue = reader_u8(&reader);
+    uint64_t since_ms = reader_u64(&reader);
+    bool is_one = !reader.failed && word >= MESSAGE_TELL_OFFER && word <= MESSAGE_TELL_REFUSED &&
+                  is_overdue <= 1 && since_ms <= LIMIT_WALL_MS_MAX &&
+                  !ledger_claims_decode(reader.rest, &arena, &claims, &count) && count == 1 &&
+                  claims->count == 1;
+    if (is_one)
+        *ret = (struct message_tell){(enum message_tell_word)word, is_overdue, (int64_t)since_ms, *claims};
+    arena_deinit(&arena);
+    return is_one ? 0 : MESSAGE_MALFORMED;
+}
+
+void message_tell_encode(const struct message_tell *tell, struct buffer *out)
+{
+    buffer_add_u8(out, (uint8_t)tell->word);
+    buffer_add_u8(out, tell->is_overdue);
+    buffer_add_u64(out, (uint64_t)tell->since_ms);
+    ledger_claims_encode(&tell->claim, 1, out);
+}
+
 // ---- what two nodes compare ----
 
 unsigned message_window(int64_t moment_ms, int64_t at_ms)

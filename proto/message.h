@@ -33,6 +33,7 @@ enum message_type {
     MESSAGE_DETOUR,      // bytes of a link between two others, or of one to you by way of another
     MESSAGE_TWIN,        // between two processes with one key: u8 1 question, 0 answer | own alive envelope
     MESSAGE_MEMBERS, // who is there, each: u16 size | u16 ms since it was heard, or 0xffff | alive envelope
+    MESSAGE_TELL,    // between the owner of a job and the executor of one attempt at it
 };
 
 enum {
@@ -163,6 +164,24 @@ struct message_taken {
 };
 int message_taken_decode(struct bytes body, struct arena *arena, struct message_taken *ret) WARN_UNUSED;
 size_t message_taken_encode(const struct message_taken_job *jobs, size_t count, struct buffer *out);
+
+enum message_tell_word {
+    MESSAGE_TELL_OFFER = 1, // the owner: could you start this at once? Nothing is claimed yet
+    MESSAGE_TELL_WELCOME,
+    MESSAGE_TELL_NO_ROOM,
+    MESSAGE_TELL_START,   // the owner: it is claimed for you, and the keepers know. Said until it has ended
+    MESSAGE_TELL_CANCEL,  // the same, and you are to end it
+    MESSAGE_TELL_REFUSED, // its epoch or generation is not the present one here
+};
+
+struct message_tell {
+    enum message_tell_word word;
+    bool is_overdue;           // it was said several times before: what is not at hand by now will not come
+    int64_t since_ms;          // wall: it could have started since then
+    struct ledger_claim claim; // of one due time
+};
+int message_tell_decode(struct bytes body, struct message_tell *ret) WARN_UNUSED;
+void message_tell_encode(const struct message_tell *tell, struct buffer *out);
 
 enum {
     MESSAGE_ASK_QUEUE = 0xfe,  // what runs and waits there; told in one message

@@ -39,6 +39,7 @@
 #include "node/core/schedule/self_pause.h"
 #include "node/core/schedule/stall.h"
 #include "node/core/schedule/strays.h"
+#include "node/core/schedule/whole.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/intake_outcome.h"
 #include "node/core/self/outbox.h"
@@ -76,7 +77,8 @@ static void connect(struct core *core)
     core->intake.self = core->api.self = self;
     core->net.fleet = core->jobs.fleet = core->ledger.fleet = core->causes.fleet = &core->fleet;
     core->schedule.fleet = core->takeovers.fleet = core->intake.fleet = core->api.fleet = &core->fleet;
-    core->ledger.net = core->takeovers.net = core->intake.net = core->api.net = &core->net;
+    core->schedule.net = core->ledger.net = core->takeovers.net = core->intake.net = core->api.net =
+        &core->net;
     core->ledger.jobs = core->causes.jobs = core->runs.jobs = core->schedule.jobs = &core->jobs;
     core->takeovers.jobs = core->intake.jobs = core->api.jobs = &core->jobs;
     core->causes.ledger = core->runs.ledger = core->schedule.ledger = &core->ledger;
@@ -117,6 +119,7 @@ void core_free(struct core *core)
     coalesce_deinit(&core->runs.held);
     runs_deinit(&core->runs);
     strays_deinit(&core->schedule.strays);
+    handover_deinit(&core->schedule.handover);
     free(core->schedule.readings);
     answers_deinit(&core->answers);
     ends_deinit(&core->causes.ends);
@@ -367,6 +370,7 @@ static void keep_job(struct core *core, struct job *job)
     write_cursors(core, job);
     stall_tick(&core->schedule, job);
     schedule_expire(&core->schedule, job);
+    whole_advance(&core->schedule, job);
     barred_tick(&core->schedule, job);
     jobs_tick(&core->intake, job);
     struct table_job *row = job->is_paused ? jobs_row(&core->jobs, job->name) : NULL;
@@ -408,6 +412,7 @@ static void keep_house(struct core *core)
     past_tick(&core->intake);
     orders_tick(&core->schedule);
     dispatch_keep_house(&core->schedule);
+    handover_offer(&core->schedule);
     core->house = (struct core_house){.left_count = core->jobs.count};
     keep_jobs(core);
     if (core->self.now_ms / CORE_HOUSEKEEPING_MS % 60 == 0) {
@@ -579,6 +584,7 @@ void core_step(struct core *core, const struct event *event)
     inbox_serve(core);
     tick(core);
     ledger_flush(&core->runs);
+    handover_tell(&core->schedule);
     fleet_pump(core);
     takeover_flush(&core->takeovers);
     clock_end(&core->intake);

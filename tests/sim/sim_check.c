@@ -219,11 +219,32 @@ void sim_check_stepped(struct sim *sim, struct sim_node *node)
         follow_job(sim, node, node->core->jobs.items[i]);
 }
 
-static void check_owner(struct sim *sim, struct sim_node *node, const char *name)
+// NULL: it was not handed over.
+static const struct known_attempt *find_told(const struct sim_node *node, const struct job *job,
+                                             const struct run_id *id)
+{
+    const struct run *run = runs_find(&node->core->runs, id);
+    const struct known_due *due = run ? known_find(&job->known, &run->key) : NULL;
+    const struct known_attempt *attempt = due ? known_find_attempt(due, id) : NULL;
+    return attempt && attempt->epoch.number && !node_id_equal(&attempt->epoch.node, &node->identity->id)
+               ? attempt
+               : NULL;
+}
+
+static void check_owner(struct sim *sim, struct sim_node *node, const char *name, const struct run_id *run)
 {
     const struct job *job = jobs_find(&node->core->jobs, name);
-    const struct sim_hold *hold = hold_of(sim, name, node->index);
+    struct sim_hold *hold = hold_of(sim, name, node->index);
     if (!job || !job->row || job->is_each || !hold || node->core->jobs.count > FOLLOWED_MAX)
+        return;
+    const struct known_attempt *told = find_told(node, job, run);
+    bool is_again = run_id_equal(run, &hold->asked_run); // the take was answered with it as running
+    hold->asked_run = *run;
+    if (told && !sim_rule(sim, SIM_RULE_TOLD, is_again || compare_epochs(&told->epoch, &hold->floor) >= 0))
+        sim_fail(sim, "%s asks for %s as told under epoch %llu, and has promised %llu to somebody",
+                 node->identity->name, name, (unsigned long long)told->epoch.number,
+                 (unsigned long long)hold->floor.number);
+    if (told || (is_again && job->tenure.is_told))
         return;
     // It may give the job up in the very step that starts a run; whoever takes it is told of that.
     bool is_owner = hold->is_owner || hold->lost_ms == sim->now_ms;
@@ -295,7 +316,7 @@ void sim_check_asked(struct sim *sim, struct sim_node *node, const struct frame 
     if (!sim_rule(sim, SIM_RULE_ASIDE, !sim_twin_is_aside(node)))
         sim_fail(sim, "machine %zu asks for %s, but it stands aside as a copy of %s", node->index + 1,
                  version->job, node->identity->name);
-    check_owner(sim, node, version->job);
+    check_owner(sim, node, version->job, &frame->run);
     const char *reason = why_not(node->core, version->job, &start->definition);
     if (!sim_rule(sim, SIM_RULE_ALLOWED, !reason))
         sim_fail(sim, "%s asks for %s, due %s, attempt %u, which it knows to be %s", node->identity->name,
@@ -438,6 +459,8 @@ void sim_check_started(struct sim *sim, struct sim_node *node, const struct sim_
                                 .due_ms = occurrence->due_ms,
                                 .is_judged = run->is_judged,
                                 .attempt = run->start.attempt,
+                                .target = occurrence->target,
+                                .cause = occurrence->cause,
                                 .node = node->index,
                                 .id = node->identity->id,
                                 .generation = run->start.generation,

@@ -24,6 +24,8 @@ struct sim_start { // a run that began
     struct run_id run;
     char job[NAME_JOB_ROOM];
     int64_t due_ms;
+    struct node_id target;
+    struct hash cause;
     uint16_t attempt;
     size_t node;
     struct node_id id; // as which node: a copy may begin anew as another one
@@ -46,6 +48,7 @@ struct sim_hold { // what a node has to do with a job
     struct ledger_epoch epoch; // of its own
     uint64_t asked_ms;         // since when
     uint64_t asked, answered;  // while it takes: bits of nodes
+    struct run_id asked_run;   // the last that it asked its runner for
     bool is_owner;
     uint64_t process;  // that took it
     uint64_t taken_ms; // true time

@@ -321,19 +321,16 @@ struct sim_record sim_job_delete(struct sim *sim, const char *job)
     return record;
 }
 
-static struct sim_record sign_order(struct sim *sim, const char *job, enum order_action action,
-                                    int64_t from_ms, int64_t until_ms)
+// `order` says what is to be done, and where.
+static struct sim_record sign_order(struct sim *sim, const char *job, struct order order)
 {
     struct sim_record record = {0};
-    struct order order = {.action = action,
-                          .namespace_name = "main",
-                          .life = get(sim, job)->life,
-                          .not_before_ms = sim_wall_ms(sim),
-                          .not_after_ms = sim_wall_ms(sim) + ORDER_MS,
-                          .from_ms = from_ms,
-                          .until_ms = until_ms,
-                          .stamp = next_stamp(sim),
-                          .authority_number = 1};
+    order.life = get(sim, job)->life;
+    order.not_before_ms = sim_wall_ms(sim);
+    order.not_after_ms = sim_wall_ms(sim) + ORDER_MS;
+    order.stamp = next_stamp(sim);
+    order.authority_number = 1;
+    snprintf(order.namespace_name, sizeof order.namespace_name, "main");
     snprintf(order.name, sizeof order.name, "%s", job);
     for (size_t i = 0; i < sizeof order.random; i++)
         order.random[i] = (uint8_t)sim_random(sim, 256);
@@ -343,17 +340,23 @@ static struct sim_record sign_order(struct sim *sim, const char *job, enum order
 
 struct sim_record sim_job_run(struct sim *sim, const char *job)
 {
-    return sign_order(sim, job, ORDER_RUN, 0, 0);
+    return sign_order(sim, job, (struct order){.action = ORDER_RUN});
+}
+
+struct sim_record sim_job_run_on(struct sim *sim, const char *job, const struct node_id *node)
+{
+    return sign_order(sim, job, (struct order){.action = ORDER_RUN, .targets = node, .target_count = 1});
 }
 
 struct sim_record sim_job_backfill(struct sim *sim, const char *job, int64_t from_ms, int64_t until_ms)
 {
-    return sign_order(sim, job, ORDER_RUN, from_ms, until_ms);
+    return sign_order(sim, job,
+                      (struct order){.action = ORDER_RUN, .from_ms = from_ms, .until_ms = until_ms});
 }
 
 struct sim_record sim_job_cancel(struct sim *sim, const char *job)
 {
-    return sign_order(sim, job, ORDER_CANCEL, 0, 0);
+    return sign_order(sim, job, (struct order){.action = ORDER_CANCEL});
 }
 
 struct sim_record sim_job_emit(struct sim *sim, const char *event, uint64_t expires_ms)

@@ -114,6 +114,7 @@ struct sim_record sim_job_pause_until(struct sim *sim, const char *name, int64_t
 struct sim_record sim_job_resume(struct sim *sim, const char *name, const struct hash *pause); // NULL: all
 struct sim_record sim_job_delete(struct sim *sim, const char *name);
 struct sim_record sim_job_run(struct sim *sim, const char *name); // an order
+struct sim_record sim_job_run_on(struct sim *sim, const char *name, const struct node_id *node);
 struct sim_record sim_job_backfill(struct sim *sim, const char *name, int64_t from_ms, int64_t until_ms);
 struct sim_record sim_job_emit(struct sim *sim, const char *event, uint64_t expires_ms); // of main
 struct sim_record sim_job_cancel(struct sim *sim, const char *name);

@@ -83,8 +83,7 @@ static void make_schedule(struct life *life, struct life_job *made)
         return;
     }
     made->job.every_ms = periods_ms[sim_random(sim, COUNT_OF(periods_ms))];
-    if (made->job.spread ==
-        DEFINITION_SPREAD_ALL) // each node has due times of its own: keep the answers short
+    if (made->job.spread == DEFINITION_SPREAD_ALL || made->job.parts.kind) // keep the answers short
         made->job.every_ms = MAX_OF(made->job.every_ms, 10000);
     made->job.anchor_ms = (int64_t)sim_random(sim, made->job.every_ms);
 }
@@ -126,6 +125,20 @@ static void make_wishes(struct sim *sim, struct sim_job *job)
     job->wait_limit_ms = sim_between(sim, 1000, 30000);
 }
 
+static void make_parts(struct sim *sim, struct sim_job *job)
+{
+    job->parts.kind = (enum parts_kind)sim_random(sim, PARTS_ROLLING + 1);
+    if (job->parts.kind != PARTS_ROLLING) {
+        job->parts.count = job->parts.kind ? (uint32_t)sim_between(sim, 2, 4) : 0;
+        job->retry_on = (enum definition_retry_on)sim_random(sim, 2);
+        return;
+    }
+    job->parts.canary_count = (uint32_t)sim_random(sim, 2);
+    job->parts.batch_percent = (uint32_t)sim_between(sim, 30, 100);
+    job->parts.wait_ms = 1000 * sim_random(sim, 4);
+    job->parts.failed_percent = 50 * (uint32_t)sim_random(sim, 3);
+}
+
 void life_make_job(struct life *life, size_t index)
 {
     struct sim *sim = life->sim;
@@ -133,6 +146,8 @@ void life_make_job(struct life *life, size_t index)
     snprintf(made->name, sizeof made->name, "job-%zu", index + 1);
     made->job = (struct sim_job){.name = made->name};
     made->job.spread = sim_chance(sim, 200) ? DEFINITION_SPREAD_ALL : DEFINITION_SPREAD_ONE;
+    if (life->troubles & SIM_SPREAD && made->job.spread == DEFINITION_SPREAD_ONE)
+        make_parts(sim, &made->job);
     make_schedule(life, made);
     make_work(sim, made);
     made->job.busy = (enum definition_busy)sim_random(sim, 4);
@@ -148,7 +163,8 @@ void life_make_job(struct life *life, size_t index)
     made->job.grace_ms = 2000;
     if (life->troubles & SIM_QUEUES)
         make_wishes(sim, &made->job);
-    if (made->job.spread == DEFINITION_SPREAD_ONE && !(life->troubles & SIM_LEAVES) && sim_chance(sim, 150)) {
+    if (made->job.spread == DEFINITION_SPREAD_ONE && !made->job.parts.kind &&
+        !(life->troubles & SIM_LEAVES) && sim_chance(sim, 150)) {
         snprintf(made->node, sizeof made->node, "%s", life_some_node(life)->identity->name);
         made->job.node = made->node;
     }
@@ -205,7 +221,7 @@ void life_change_something(struct life *life)
     } else if (choice < 20) {
         life_put(life, sim_job_pause(sim, made->name));
     } else if (choice < 40) {
-        if (name->pause_count)
+        if (name->pause_count || made->job.parts.kind == PARTS_ROLLING)
             life_put(life, sim_job_resume(sim, made->name, NULL));
     } else if (choice < 60) {
         make_work(sim, made);
@@ -215,6 +231,8 @@ void life_change_something(struct life *life)
         life_put(life, sim_job_define(sim, &made->job));
     } else if (choice < 80) {
         life_put(life, sim_job_delete(sim, made->name));
+    } else if (choice < 85 && life->troubles & SIM_SPREAD && !made->job.node) {
+        life_put(life, sim_job_run_on(sim, made->name, &life_some_node(life)->identity->id));
     } else if (choice < 90) {
         life_put(life, sim_job_run(sim, made->name));
     } else {

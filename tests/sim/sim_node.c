@@ -34,6 +34,8 @@ struct sim_letter {
 struct sim_node *sim_node_new(struct sim *sim, size_t index)
 {
     struct sim_node *node = base_alloc(1, sizeof *node);
+    static const struct resources_item slots = {RESOURCES_SLOTS, LIMIT_RUNNING_COUNT_MAX};
+    node->capacity = (struct resources){&slots, 1};
     node->sim = sim;
     node->index = index;
     node->identity = &sim->fleet->identities[index];

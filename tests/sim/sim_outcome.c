@@ -19,6 +19,7 @@ enum {
     ROWS_MAX = 5000,
     ANSWERED_IN_PART = 5,   // exit status: some node could not be asked
     QUEUE_PAUSE_MS = 10000, // between two runs of a queue, for a retry that waits
+    PART_PAUSE_MS = 60000,  // between two parts, for a retry, the next batch and a turn in the queue
     CORRECTION_MS = 4000,   // by so much a corrected clock may be wrong: it follows one that steps as well
     FORGOTTEN_MS = 30000,   // what was due so long before a disk was saved may have been written since
     MOTION_MS = 2000,       // so long it takes to ask them all
@@ -135,6 +136,37 @@ static void check_run(struct sim *sim, const struct sim_node *node, const struct
                  (long long)start->started_wall_ms, (long long)start->ended_wall_ms);
 }
 
+static const struct parts *parts_of(const struct sim *sim, const char *job)
+{
+    return &sim_jobs_find(sim, strchr(job, '/') + 1)->job.parts;
+}
+
+// How many nodes a rollout was for, only its owner knows: none may be left with nothing but failures.
+static void check_whole(struct sim *sim, const struct sim_node *node, const struct control_run *row)
+{
+    struct node_id begun[PARTS_COUNT_MAX], ended[PARTS_COUNT_MAX];
+    size_t begun_count = 0, ended_count = 0;
+    bool has_liar = false;
+    for (size_t i = 0; i < sim->node_count; i++)
+        has_liar |= sim->nodes[i]->lies;
+    for (size_t i = 0; i < sim->check->start_count; i++) {
+        const struct sim_start *start = &sim->check->starts[i];
+        if (strcmp(start->job, row->job) != 0 || !hash_equal(&start->cause, &row->cause) ||
+            (start->due_ms && start->due_ms != row->due_ms))
+            continue;
+        if (!node_id_is_among(&start->target, begun, begun_count))
+            begun[begun_count++] = start->target;
+        if (start->status == LEDGER_OK && !node_id_is_among(&start->target, ended, ended_count))
+            ended[ended_count++] = start->target;
+    }
+    size_t count = parts_of(sim, row->job)->count ? parts_of(sim, row->job)->count
+                   : sim->check->uneasy_ms        ? 1
+                                                  : begun_count;
+    if (!sim_rule(sim, SIM_RULE_WHOLE, has_liar || (ended_count && ended_count >= count)))
+        sim_fail(sim, "%s says %s, due %lld, was ok, but only %zu of %zu parts were", node->identity->name,
+                 row->job, (long long)row->due_ms, ended_count, count);
+}
+
 static bool is_each(const struct sim *sim, const char *job)
 {
     const struct sim_name *name = sim_jobs_find(sim, strchr(job, '/') + 1);
@@ -156,9 +188,17 @@ static void read_row(struct sim *sim, const struct sim_node *node, const struct 
     char first[32], last[32];
     if (is_each(sim, row->job) && strcmp(row->node[0] ? row->node : row->owner, node->identity->name) != 0)
         return; // what another node sees to
-    outcomes->row_count++;
-    if (row->has_run)
+    bool is_part = row->is_part || row->part_text[0], is_whole = parts_of(sim, row->job)->kind && !is_part;
+    if (row->has_run && !is_whole)
         check_run(sim, node, row);
+    if (is_whole && row->status == LEDGER_OK)
+        check_whole(sim, node, row);
+    if (is_part) {
+        sim_say(sim, "    %s: %s, attempt %u on %s: %s", row->part_text, ledger_status_text(row->status),
+                row->attempt, row->node, row->reason);
+        return;
+    }
+    outcomes->row_count++;
     if (has_cause(row)) {
         outcomes->order_by_status[row->status]++;
         return;
@@ -185,10 +225,15 @@ static bool is_running(const struct sim *sim, const char *job, int64_t due_ms)
     enum definition_busy busy = sim_jobs_find(sim, strchr(job, '/') + 1)->job.busy;
     bool queues = busy == DEFINITION_BUSY_QUEUE || busy == DEFINITION_BUSY_REPLACE ||
                   sim_jobs_find(sim, strchr(job, '/') + 1)->job.catch_up == DEFINITION_CATCH_UP_ALL;
+    bool has_parts = parts_of(sim, job)->kind;
+    if (has_parts && sim_jobs_find(sim, strchr(job, '/') + 1)->pause_count)
+        return true; // what is left of it waits
     for (size_t i = sim->check->start_count; i-- > 0;) {
         const struct sim_start *start = &sim->check->starts[i];
         if (strcmp(start->job, job) != 0)
             continue;
+        if (has_parts && (queues || start->due_ms == due_ms) && start->ended_ms + PART_PAUSE_MS > sim->now_ms)
+            return true;
         if (start->status == LEDGER_OPEN && (queues || start->due_ms == due_ms))
             return true;
         if (queues && start->ended_ms + QUEUE_PAUSE_MS > sim->now_ms)

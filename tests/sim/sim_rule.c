@@ -36,6 +36,8 @@ const char *sim_rule_text(enum sim_rule rule)
         [SIM_RULE_PINNED] = "nothing is frozen that is not preemptible",
         [SIM_RULE_THAWED] = "nothing stays frozen that the queue has not frozen",
         [SIM_RULE_QUEUED] = "the queue holds all that waits or runs, no more, and never stands idle",
+        [SIM_RULE_TOLD] = "who was handed an attempt and has answered a later take does not start it",
+        [SIM_RULE_WHOLE] = "a due time in parts is ok only where all of them were",
     };
     return texts[rule];
 }

@@ -38,6 +38,8 @@ enum sim_rule {
     SIM_RULE_PINNED,
     SIM_RULE_THAWED,
     SIM_RULE_QUEUED,
+    SIM_RULE_TOLD, // 8
+    SIM_RULE_WHOLE,
     SIM_RULE_COUNT
 };
 

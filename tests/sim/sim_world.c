@@ -72,6 +72,8 @@ static void choose_troubles(struct life *life)
         life->troubles |= SIM_FALSE_CLOCKS;
     if (sim->seed % 5 >= 3)
         life->troubles |= SIM_QUEUES;
+    if (sim->seed % 7 >= 4)
+        life->troubles |= SIM_SPREAD;
     life->end_ms = sim_between(sim, LIFE_MIN_MS, LIFE_MAX_MS);
     life->joined_count = sim->node_count;
     if (life->troubles & SIM_JOINS && sim->node_count > 1)

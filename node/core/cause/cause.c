@@ -127,5 +127,6 @@ void cause_tell(const struct causes *causes, const struct job *job, const struct
 bool cause_is_of(const struct job *job, const struct known_due *due, uint16_t trigger)
 {
     return known_has_happened(&due->key) && due->key.trigger == trigger &&
-           due->key.schedule_version == job->schedule_version && due->attempt_count > 0;
+           due->key.schedule_version == job->schedule_version && due->attempt_count > 0 &&
+           !jobs_is_part(job, &due->key.target);
 }

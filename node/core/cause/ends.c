@@ -179,16 +179,6 @@ static void tell_not_due(struct causes *causes, const struct ends_item *shape)
     }
 }
 
-// Others come after the whole of a due time.
-static bool is_part(const struct causes *causes, const struct ledger_occurrence *occurrence)
-{
-    if (node_id_is_zero(&occurrence->target))
-        return false;
-    const struct job *job = jobs_find(causes->jobs, occurrence->job);
-    const struct definition *definition = job ? jobs_definition(causes->jobs, job) : NULL;
-    return parts_place_of(&occurrence->target).number || (definition && definition->parts.kind);
-}
-
 void ends_note(struct causes *causes, const struct event_row *row)
 {
     bool is_result = row->kind == EVENT_ROW_RESULT, is_awaited = false;
@@ -200,8 +190,9 @@ void ends_note(struct causes *causes, const struct event_row *row)
                                     .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0};
     bool of_hook = is_hook(causes, shape.occurrence.job);
     ends_renew_followers(causes);
-    if (!causes->ends.follower_count || is_part(causes, &shape.occurrence))
-        return;
+    if (!causes->ends.follower_count ||
+        jobs_is_part(jobs_find(causes->jobs, shape.occurrence.job), &shape.occurrence.target))
+        return; // others come after the whole of a due time
     for (size_t i = 0; i < causes->ends.follower_count; i++)
         is_awaited |= is_wanted(&causes->ends.followers[i], shape.occurrence.job, of_hook, shape.end.status);
     if (is_awaited && !is_here(&causes->ends, row))
@@ -353,6 +344,20 @@ bool ends_show(struct causes *causes, const struct job *job, const struct known_
                                     .index = (uint16_t)item->index,
                                     .data = buffer_view(&item->envelope)};
         outbox_frame(&causes->self->outbox, &frame);
+    }
+    ends_view_deinit(&view);
+    return is_found;
+}
+
+bool ends_send(struct causes *causes, const struct job *job, const struct known_key *key,
+               const struct node_id *to)
+{
+    struct ends_view view;
+    struct ends_found found;
+    bool is_found = find_again(causes, job, key, &view, &found);
+    for (size_t i = 0; to && is_found && i < found.count; i++) {
+        const struct bytes envelope = buffer_view(&view.items[found.chosen[i]]->envelope);
+        (void)replication_send(causes->ledger, to, &envelope, 1);
     }
     ends_view_deinit(&view);
     return is_found;

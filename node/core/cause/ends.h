@@ -97,6 +97,9 @@ bool ends_find(const struct upstream_trigger *of, const struct ends_view *view, 
 // Shows the ends that made this occurrence due to the runner, with all it needs to believe them. False: they
 // are not known.
 bool ends_show(struct causes *causes, const struct job *job, const struct known_key *key);
+// The same to another node, which is to run it; NULL: to nobody.
+bool ends_send(struct causes *causes, const struct job *job, const struct known_key *key,
+               const struct node_id *to);
 // "backup ok, due 2026-05-03T02:30:00Z" or "another job".
 void ends_tell(const struct causes *causes, const struct job *job, const struct known_key *key, char *out,
                size_t room);

@@ -13,6 +13,7 @@
 #include "node/core/intake/ask.h"
 #include "node/core/intake/door.h"
 #include "node/core/intake/ledger_receive.h"
+#include "node/core/ownership/executor.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/replication.h"
 #include "node/core/state.h"
@@ -169,6 +170,8 @@ static bool hand_on(struct core *core, const struct node_id *from, uint8_t type,
         return detour_heard(core, from, body);
     case MESSAGE_MEMBERS:
         return sync_members(&core->net, from, body);
+    case MESSAGE_TELL:
+        return executor_hear(&core->takeovers, from, body);
     case MESSAGE_TWIN:
         break;
     }

@@ -35,7 +35,7 @@ static bool is_mine(const struct intake *intake, const struct job *job, const st
     bool is_current = of->schedule_version == job->schedule_version || of->trigger == OCCURRENCE_ORDER;
     bool is_of_one =
         node_id_equal(&of->target, &intake->self->id) && node_id_equal(signer, &intake->self->id);
-    bool is_of_any = node_id_is_zero(&of->target);
+    bool is_of_any = node_id_is_zero(&of->target) || jobs_is_part(job, &of->target);
     return is_current ? (job->is_each ? is_of_one : is_of_any) : is_of_one || is_of_any;
 }
 
@@ -102,17 +102,19 @@ static bool is_in_time(const struct ledger_claim *claim)
            due_ms + more_ms <= claim->at_ms + SCHEDULE_AHEAD_MS + COALESCE_BLOCK_MS;
 }
 
-// Who claims does so for itself, under an epoch of its own.
+// Who claims does so under an epoch of its own; for another executor one due time at a time.
 static bool is_honest(const struct job *job, const struct ledger_claim *claim, const struct node_id *signer)
 {
-    return claim->epoch.number && node_id_equal(&claim->epoch.node, signer) &&
-           node_id_equal(&claim->executor, signer) && is_in_time(claim) && is_due(job, claim);
+    bool is_for_one = node_id_equal(&claim->executor, signer) || (claim->count == 1 && !job->is_each);
+    return claim->epoch.number && node_id_equal(&claim->epoch.node, signer) && is_for_one &&
+           is_in_time(claim) && is_due(job, claim);
 }
 
 static bool has_room(struct intake *intake, const struct job *job, const struct node_id *signer,
                      uint32_t count)
 {
     size_t room = intake->jobs->known_count > LEARN_MANY_COUNT ? LEARN_OF_ONE_FEW : LEARN_OF_ONE_MAX;
+    room += job->parts_kind ? 2 * PARTS_COUNT_MAX : 0;
     if (!is_self(intake, signer) && known_count_of(&job->known, signer) + count > room)
         return false;
     intake->jobs->known_count += count; // counted anew each second
@@ -186,7 +188,9 @@ static bool is_long_after(const struct event_row *row)
 static struct jobs_slot *slot_of(struct job *job, const struct ledger_occurrence *of)
 {
     bool is_current = of->trigger < job->slot_count && of->schedule_version == job->schedule_version;
-    return is_current && hash_is_zero(&of->cause) ? &job->slots[of->trigger] : NULL;
+    return is_current && hash_is_zero(&of->cause) && !jobs_is_part(job, &of->target)
+               ? &job->slots[of->trigger]
+               : NULL;
 }
 
 // Others count only for what they name, where it follows. The owner of a job decides by itself.

@@ -25,6 +25,8 @@ bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const st
     int64_t end_ms = slot->decided_ms;
     for (size_t i = 0; i < job->known.count; i++) {
         const struct known_due *due = &job->known.items[i];
+        if (jobs_is_part(job, &due->key.target))
+            continue;
         if (goes_on(definition, due))
             return false;
         end_ms = MAX_OF(end_ms, due->settled_ms);

@@ -3,8 +3,10 @@
 #include "crdt/authority_log.h"
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
+#include "crdt/stamp.h"
 #include "crdt/table.h"
 #include "crdt/table_job.h"
+#include "crdt/table_record.h"
 #include "node/core/calendar/due.h"
 #include "node/core/job/blackout.h"
 #include "node/core/ledger/occurrence.h"
@@ -136,6 +138,17 @@ struct node_id jobs_target(const struct jobs *jobs, const struct job *job)
     return job->is_each ? jobs->self->id : (struct node_id){{0}};
 }
 
+bool jobs_is_part(const struct job *job, const struct node_id *target)
+{
+    return !node_id_is_zero(target) &&
+           ((job && job->parts_kind == PARTS_ROLLING) || parts_place_of(target).number);
+}
+
+bool jobs_is_whole(const struct job *job, const struct node_id *target)
+{
+    return job && job->parts_kind && node_id_is_zero(target);
+}
+
 const struct definition *jobs_definition(const struct jobs *jobs, const struct job *job)
 {
     if (job->former)
@@ -204,6 +217,16 @@ const char *jobs_complaint(const struct jobs *jobs, const struct job *job)
         return job->stall->reason;
     const char *zone_problem = jobs_zone_problem(jobs, job);
     return zone_problem ? zone_problem : jobs_trouble(job);
+}
+
+int64_t jobs_resumed_ms(const struct job *job)
+{
+    uint64_t stamp = 0;
+    for (const struct table_record *record = NULL;
+         job->row && (record = table_job_next_record(job->row, record));)
+        if (record->kind == TABLE_RECORD_RESUME && record->is_live)
+            stamp = MAX_OF(stamp, record->stamp);
+    return stamp_wall_ms(stamp);
 }
 
 bool jobs_went_wrong(const struct jobs_last *last)

@@ -53,7 +53,8 @@ struct jobs_pending {
     uint32_t attempt;
     uint8_t cause;             // enum frame_cause
     bool is_held;              // by a condition of its job (schedule/condition.h)
-    int64_t ready_ms;          // wall, if it is: when it could first have started
+    bool is_placed;            // on this node, when it was claimed (schedule/handover.h)
+    int64_t ready_ms;          // wall, if it is held: when it could first have started
     int64_t start_ms;          // wall: due time, or later for a retry
     uint64_t step_ms;          // to the next due time where these come every few seconds; 0: they do not
     struct queue_entry *entry; // it waits for nothing but its turn in jobs.queue; NULL: it is not so far
@@ -113,6 +114,8 @@ struct job {          // small fields stand together, in eights of bytes
     bool is_paused;
     bool can_pause_itself;   // its definition says when (schedule/self_pause.h)
     bool is_each;            // every matching node sees to its own due times
+    uint8_t parts_kind;      // enum parts_kind
+    bool has_wholes;         // some of its due times may go on in parts (schedule/whole.h)
     bool is_anywhere;        // it names no node, no labels and no demand
     bool waits;              // some trigger of it waits for something to happen
     bool follows;            // some trigger of it comes after other jobs (cause/ends.h)
@@ -204,6 +207,9 @@ struct jobs_history jobs_history(const struct jobs *jobs, const char *name);
 
 // Target of this job's occurrences here: this node for each-node jobs, zero else.
 struct node_id jobs_target(const struct jobs *jobs, const struct job *job);
+// Is what has this target a part of a due time (proto/parts.h)? `job` may be NULL.
+bool jobs_is_part(const struct job *job, const struct node_id *target);
+bool jobs_is_whole(const struct job *job, const struct node_id *target); // of a due time that has parts
 // The occurrence a key of this job stands for.
 struct ledger_occurrence jobs_occurrence(const struct job *job, const struct known_key *key);
 struct occurrence_id jobs_occurrence_id(const struct job *job, const struct known_key *key);
@@ -233,6 +239,8 @@ const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job);
 // What people are told: its problem, else its trouble. The moment it takes to read a time zone is none.
 const char *jobs_complaint(const struct jobs *jobs, const struct job *job);
 
+// Wall time at which a person last resumed it, whatever that lifted; 0: nobody did.
+int64_t jobs_resumed_ms(const struct job *job);
 // Takes what is later than `last`.
 void jobs_note_last(struct jobs_last *last, enum ledger_status status, int64_t due_ms);
 // Does the end of its last due time need a person? Not what people themselves stopped.

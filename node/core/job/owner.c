@@ -52,6 +52,11 @@ static enum owner_class class_of(const struct job *job, const struct jobs_reach 
     return node->is_returning ? CLASS_RETURNING : CLASS_OWNER;
 }
 
+bool owner_may_run(const struct job *job, const struct jobs_reach *reach, const struct owner_view_node *node)
+{
+    return class_of(job, reach, node) <= CLASS_UNSURE;
+}
+
 struct candidate {
     enum owner_class class;
     struct rendezvous_place place;

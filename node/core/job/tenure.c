@@ -12,7 +12,7 @@ void tenure_begin(struct tenure *tenure, const struct ledger_epoch *promised)
 
 void tenure_take(struct tenure *tenure, const struct node_id *self)
 {
-    assert(!node_id_is_zero(self) && tenure->role != TENURE_OWNER);
+    assert(!node_id_is_zero(self) && tenure->role != TENURE_OWNER && !tenure->is_told);
     tenure->role = TENURE_TAKING;
     tenure->epoch = (struct ledger_epoch){.number = next_number(tenure), .node = *self};
     tenure->promised = tenure->epoch;
@@ -28,6 +28,7 @@ void tenure_complete(struct tenure *tenure)
 void tenure_own_each(struct tenure *tenure, const struct node_id *self, uint64_t least)
 {
     assert(!node_id_is_zero(self));
+    tenure->is_told = false;
     tenure->role = TENURE_OWNER;
     tenure->epoch =
         (struct ledger_epoch){.number = MAX_OF(least, tenure->promised.number + 1), .node = *self};
@@ -37,11 +38,23 @@ void tenure_own_each(struct tenure *tenure, const struct node_id *self, uint64_t
 void tenure_end(struct tenure *tenure)
 {
     tenure->role = TENURE_NOT_MINE;
+    tenure->is_told = false;
+}
+
+void tenure_tell(struct tenure *tenure)
+{
+    assert(tenure->role == TENURE_NOT_MINE && tenure->promised.number);
+    tenure->is_told = true;
+}
+
+bool tenure_may_start(const struct tenure *tenure)
+{
+    return tenure->role == TENURE_OWNER || tenure->is_told;
 }
 
 void tenure_promise(struct tenure *tenure, const struct ledger_epoch *epoch)
 {
-    assert(tenure->role == TENURE_NOT_MINE);
+    assert(tenure->role == TENURE_NOT_MINE && !tenure->is_told);
     assert(ledger_epoch_compare(epoch, &tenure->promised) >= 0);
     tenure->promised = *epoch;
 }

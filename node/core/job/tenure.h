@@ -21,6 +21,7 @@ enum tenure_role {
 
 struct tenure {
     enum tenure_role role;
+    bool is_told;                 // NOT_MINE, and it carries out what the owner has handed over to it
     struct ledger_epoch epoch;    // of this node's own take
     struct ledger_epoch promised; // the highest seen; on disk before it is told to anybody
 };
@@ -33,6 +34,8 @@ void tenure_complete(struct tenure *tenure); // all who matter have answered
 // `least`.
 void tenure_own_each(struct tenure *tenure, const struct node_id *self, uint64_t least);
 void tenure_end(struct tenure *tenure);
+void tenure_tell(struct tenure *tenure);            // by who was promised the job; until tenure_end
+bool tenure_may_start(const struct tenure *tenure); // as the owner, or as told
 // Another node has the job from now on. Not while it is being taken or owned here.
 void tenure_promise(struct tenure *tenure, const struct ledger_epoch *epoch);
 // Somebody knows of this epoch. A lower one changes nothing.

@@ -100,7 +100,7 @@ struct ledger_occurrence known_occurrence(const char *job, uint64_t life, const 
     return occurrence;
 }
 
-static struct known_attempt *attempt_find(struct known_due *due, const struct run_id *run)
+struct known_attempt *known_find_attempt(const struct known_due *due, const struct run_id *run)
 {
     for (size_t i = 0; i < due->attempt_count; i++)
         if (run_id_equal(&due->attempts[i].run, run))
@@ -138,7 +138,7 @@ void known_claim(struct known *known, const struct ledger_claim *claim)
     struct row_run run;
     for (uint32_t i = 0; row_run(&row, i, &run); i++) {
         struct known_due *due = find_or_add(known, &claim->occurrence, run.due_ms);
-        struct known_attempt *attempt = attempt_find(due, &run.id);
+        struct known_attempt *attempt = known_find_attempt(due, &run.id);
         if (!attempt)
             attempt = attempt_add(known, due, &run);
         else if (ledger_epoch_compare(&claim->epoch, &attempt->epoch) <= 0)
@@ -154,7 +154,7 @@ void known_result(struct known *known, const struct ledger_result *result, const
     struct row_run run;
     for (uint32_t i = 0; row_run(&row, i, &run); i++) {
         struct known_due *due = find_or_add(known, &result->occurrence, run.due_ms);
-        struct known_attempt *attempt = attempt_find(due, &run.id);
+        struct known_attempt *attempt = known_find_attempt(due, &run.id);
         if (!attempt)
             attempt = attempt_add(known, due, &run);
         attempt->status = MAX_OF(attempt->status, result->status);
@@ -203,19 +203,58 @@ void known_remove(struct known *known, const struct known_key *key)
     SORTED_REMOVE(known->items, known->count, at);
 }
 
+struct known_key known_whole_of(const struct known_key *key)
+{
+    struct known_key whole = *key;
+    whole.target = (struct node_id){{0}};
+    return whole;
+}
+
+struct known_due *known_next_part(const struct known *known, const struct known_key *whole,
+                                  const struct known_due *last)
+{
+    size_t at = last ? (size_t)(last - known->items) + 1 : 0;
+    if (!last)
+        (void)find(known, whole, &at);
+    for (; at < known->count && known->items[at].key.due_ms == whole->due_ms; at++) {
+        const struct known_key *key = &known->items[at].key, its_whole = known_whole_of(key);
+        if (!node_id_is_zero(&key->target) && known_key_compare(&its_whole, whole) == 0)
+            return &known->items[at];
+    }
+    return NULL;
+}
+
+bool known_is_handed_over(const struct known_attempt *attempt)
+{
+    return attempt->epoch.number && !node_id_equal(&attempt->executor, &attempt->epoch.node);
+}
+
+bool known_is_superseded(const struct known_attempt *attempt, const struct known_attempt *by)
+{
+    int order = ledger_epoch_compare(&attempt->epoch, &by->epoch);
+    if (!order)
+        order = ORDER(attempt->number, by->number);
+    return order ? order < 0 : known_is_handed_over(by) && !known_is_handed_over(attempt);
+}
+
+static const struct node_id *answerable_for(const struct known_attempt *attempt)
+{
+    return attempt->epoch.number ? &attempt->epoch.node : &attempt->executor;
+}
+
 size_t known_count_of(const struct known *known, const struct node_id *node)
 {
     size_t count = 0;
     for (size_t i = 0; i < known->count; i++)
         for (size_t k = 0; k < known->items[i].attempt_count; k++)
-            count += node_id_equal(&known->items[i].attempts[k].executor, node);
+            count += node_id_equal(answerable_for(&known->items[i].attempts[k]), node);
     return count;
 }
 
 void known_mark_running(struct known *known, const struct run_id *run, const struct ledger_epoch *epoch)
 {
     for (size_t i = 0; i < known->count; i++) {
-        struct known_attempt *attempt = attempt_find(&known->items[i], run);
+        struct known_attempt *attempt = known_find_attempt(&known->items[i], run);
         if (attempt)
             attempt->running = *epoch;
     }
@@ -224,7 +263,7 @@ void known_mark_running(struct known *known, const struct run_id *run, const str
 bool known_was_running(const struct known *known, const struct run_id *run, const struct ledger_epoch *epoch)
 {
     for (size_t i = 0; i < known->count; i++) {
-        const struct known_attempt *attempt = attempt_find(&known->items[i], run);
+        const struct known_attempt *attempt = known_find_attempt(&known->items[i], run);
         if (attempt)
             return ledger_epoch_compare(&attempt->running, epoch) == 0;
     }
@@ -245,7 +284,7 @@ const struct known_attempt *known_open_above(const struct known_due *due, uint32
     for (size_t i = 0; i < due->attempt_count; i++) {
         const struct known_attempt *attempt = &due->attempts[i];
         if (attempt->status == LEDGER_OPEN && attempt->number > number &&
-            (!open || ledger_epoch_compare(&attempt->epoch, &open->epoch) >= 0))
+            (!open || !known_is_superseded(attempt, open)))
             open = attempt;
     }
     return open;
@@ -269,14 +308,15 @@ const struct known_attempt *known_last_ended(const struct known_due *due)
     return NULL;
 }
 
-// An attempt that its owner gave up as lost never gets a result; the due time is settled all the same. A
+// An attempt that was given up, skipped or lost never gets a result; the due time is settled all the same. A
 // failure that is tried again is not settled while the next attempt may still start.
 static bool is_settled(const struct known_due *due, int64_t before_ms)
 {
-    const struct known_attempt *open = known_open_attempt(due);
+    const struct known_attempt *ended = known_last_ended(due);
+    const struct known_attempt *open = known_open_above(due, ended ? ended->number : 0);
     bool waits = open && open->number > 1 && due->verdict == LEDGER_OPEN && due->status < LEDGER_OK &&
                  due->settled_ms > before_ms - KNOWN_RETRY_MS;
-    return !waits && (due->status >= LEDGER_LOST || (due->status != LEDGER_OPEN && !open));
+    return !waits && due->status != LEDGER_OPEN;
 }
 
 enum { KNOWN_CAUSE_COUNT_MAX = 2048 };
@@ -288,16 +328,39 @@ static bool is_old(const struct known_due *due, int64_t before_ms, size_t causes
     return due->settled_ms < before_ms - (is_kept ? KNOWN_CAUSE_MS : 0);
 }
 
+static const struct known_due *find_whole(const struct known *known, const struct known_due *due)
+{
+    const struct known_key whole = known_whole_of(&due->key);
+    return node_id_is_zero(&due->key.target) ? NULL : known_find(known, &whole);
+}
+
+// A whole comes before its parts, so it is found among what has been kept so far.
+static void forget_parts(struct known *known, int64_t before_ms)
+{
+    struct known kept = {.items = known->items};
+    for (size_t i = 0; i < known->count; i++) {
+        struct known_due *due = &known->items[i];
+        const struct known_due *whole = find_whole(&kept, due);
+        if (whole && is_settled(whole, before_ms))
+            free(due->attempts);
+        else
+            kept.items[kept.count++] = *due;
+    }
+    known->count = kept.count;
+}
+
 void known_forget(struct known *known, int64_t before_ms, size_t keep)
 {
     size_t settled = 0, kept = 0, causes = 0;
+    forget_parts(known, before_ms);
     for (size_t i = 0; i < known->count; i++) {
         settled += is_settled(&known->items[i], before_ms);
         causes += !hash_is_zero(&known->items[i].key.cause);
     }
     for (size_t i = 0; i < known->count; i++) {
         struct known_due *due = &known->items[i];
-        if (is_settled(due, before_ms) && is_old(due, before_ms, causes) && settled > keep) {
+        if (is_settled(due, before_ms) && is_old(due, before_ms, causes) && settled > keep &&
+            !find_whole(&(struct known){.items = known->items, .count = kept}, due)) {
             free(due->attempts);
             causes -= !hash_is_zero(&due->key.cause);
             settled--;

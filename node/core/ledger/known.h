@@ -8,7 +8,10 @@
 // alone.
 //
 // An attempt belongs to the epoch under which it was claimed (ownership/takeover.h). The one of the highest
-// epoch counts; those before it are fenced off: whoever claimed them has given them up.
+// epoch counts; those before it are fenced off: whoever claimed them has given them up. So has an owner
+// its own claim, once it has handed the attempt over to another executor (schedule/handover.h).
+//
+// The parts of a due time (proto/parts.h) are kept as long as the whole is not settled, and no longer.
 #ifndef NODE_CORE_LEDGER_KNOWN_H
 #define NODE_CORE_LEDGER_KNOWN_H
 
@@ -23,10 +26,13 @@ struct known_attempt {
     uint64_t generation; // of the executor
     struct ledger_epoch epoch;
     int64_t claimed_ms;
-    int64_t ended_ms;            // wall time of its result; 0: none is known
-    struct ledger_epoch running; // the take in whose answers its executor reported it running; zero: none
-    uint32_t take;               // the last one of this node that began before this was known
-    bool has_started;            // as its result says
+    int64_t ended_ms; // wall time of its result; 0: none is known
+    // The tenure of this node in which it goes on without a run here: its executor reported it when the job
+    // was taken, or it was handed over, or its parts were begun. Zero: none.
+    struct ledger_epoch running;
+    uint32_t take;     // the last one of this node that began before this was known
+    bool has_started;  // as its result says
+    bool is_cancelled; // by this node as the owner
 };
 
 struct known_key { // which due time of the job
@@ -87,6 +93,15 @@ void known_remove(struct known *known, const struct known_key *key);
 // Forgets settled due times that were settled before before_ms; keeps the newest `keep` of them.
 void known_forget(struct known *known, int64_t before_ms, size_t keep);
 
+struct known_key known_whole_of(const struct known_key *key); // the same due time for any node
+// The one after `last` of the parts of a due time; NULL first, and last.
+struct known_due *known_next_part(const struct known *known, const struct known_key *whole,
+                                  const struct known_due *last);
+bool known_is_handed_over(const struct known_attempt *attempt); // its executor did not claim it
+// Of two claims for one due time, was the first given up for the second?
+bool known_is_superseded(const struct known_attempt *attempt, const struct known_attempt *by);
+struct known_attempt *known_find_attempt(const struct known_due *due, const struct run_id *run); // NULL: none
+
 // The attempt without a result that was claimed under the highest epoch: those before it were given up.
 // NULL when there is none.
 const struct known_attempt *known_open_attempt(const struct known_due *due);
@@ -95,7 +110,7 @@ const struct known_attempt *known_open_above(const struct known_due *due, uint32
 // The attempt of the highest number that ended; NULL: none did.
 const struct known_attempt *known_last_ended(const struct known_due *due);
 uint32_t known_last_attempt(const struct known_due *due); // its number; 0: none yet
-// Attempts, of all due times, that this node carried out or shall.
+// Attempts, of all due times, that this node claimed, or carried out where no claim is known.
 size_t known_count_of(const struct known *known, const struct node_id *node);
 
 // The executor of this run reported it running when it answered the take of this epoch.

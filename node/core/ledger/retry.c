@@ -24,8 +24,7 @@ bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum
 static bool is_last_claim(const struct known_due *due, const struct known_attempt *attempt)
 {
     for (size_t i = 0; i < due->attempt_count; i++)
-        if (due->attempts[i].number == attempt->number &&
-            ledger_epoch_compare(&due->attempts[i].epoch, &attempt->epoch) > 0)
+        if (due->attempts[i].number == attempt->number && known_is_superseded(attempt, &due->attempts[i]))
             return false;
     return true;
 }
@@ -138,14 +137,16 @@ bool retry_find(const struct definition *definition, const struct known_due *due
         return false;
     if (!ended)
         return find_unexplained(definition, due, ret);
-    if (!retry_is_wanted(definition, ended->number, ended->status))
-        return false;
     const struct known_attempt *open = known_open_above(due, ended->number);
+    bool is_whole = definition->parts.kind && node_id_is_zero(&due->key.target); // its parts are tried again
+    bool is_wanted = !is_whole && retry_is_wanted(definition, ended->number, ended->status);
+    if (!is_wanted && !(open && definition->parts.kind == PARTS_ROLLING))
+        return false;
+    int64_t wait_ms = is_wanted ? retry_wait_ms(definition, &due->key, ended->number, ended->status) : 0;
     *ret = (struct retry){.attempt = open ? open->number : ended->number + 1,
                           .open = open,
                           .since_ms = ended->ended_ms,
-                          .start_ms = ended->ended_ms +
-                                      retry_wait_ms(definition, &due->key, ended->number, ended->status)};
+                          .start_ms = ended->ended_ms + wait_ms};
     assert(ret->attempt > ended->number); // what ended is not said again
     return true;
 }

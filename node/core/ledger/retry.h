@@ -35,7 +35,8 @@ int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, en
 // not come back at one moment, and every node finds the same. A day at most, too.
 int64_t retry_wait_ms(const struct definition *definition, const struct known_key *key, uint32_t attempt,
                       enum ledger_status status);
-// The attempt to follow. False: none does; the first attempt of a due time follows nothing.
+// The attempt to follow. False: none does; the first attempt of a due time follows nothing. Where a rollout
+// stopped or was resumed (rollout.h), what is claimed follows though no retry is wanted.
 bool retry_find(const struct definition *definition, const struct known_due *due, struct retry *ret);
 
 struct retry_machines {

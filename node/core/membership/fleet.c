@@ -102,6 +102,12 @@ void fleet_leave(struct fleet *fleet)
     buffer_deinit(&envelope);
 }
 
+void fleet_set_free_slots(struct fleet *fleet, size_t count)
+{
+    fleet->free_slots = (uint8_t)MIN_OF(count, (size_t)UINT8_MAX);
+    gossip_set_free_slots(fleet->gossip, count);
+}
+
 void fleet_dirty(struct fleet *fleet)
 {
     fleet->is_dirty = true;

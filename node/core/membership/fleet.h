@@ -40,6 +40,7 @@ struct fleet {
     uint64_t table_generation, told_directory_generation, told_event_generation;
     uint64_t returned_ms; // monotonic: when this node itself came back, from a boot or a gap
     uint64_t recheck_ms;  // monotonic: a returned node may own from then on; UINT64_MAX: none waits
+    uint8_t free_slots;   // of this node
     bool is_dirty;        // ownership has to be worked out anew
     bool has_changed;     // some member: perhaps so
 };
@@ -88,6 +89,11 @@ bool fleet_trusts_clock(const struct fleet *fleet, const struct node_id *id, uin
 bool fleet_knows_zone(const struct fleet *fleet, const struct node_id *id, uint32_t tag);
 // What it has for runs, as it told last; NULL: it has told nothing.
 const struct resources *fleet_capacity(const struct fleet *fleet, const struct node_id *id);
+// A build without one takes no runs from others, and does not know that others may have some.
+bool fleet_has_queue(const struct fleet *fleet, const struct node_id *id);
+// Runs it could start at once, as its last ping said: a hint. Of this node, as it is.
+uint8_t fleet_free_slots(const struct fleet *fleet, const struct node_id *id);
+uint64_t fleet_generation(const struct fleet *fleet, const struct node_id *id); // of another; 0: not known
 
 // Members that are not dead or left, but this node; at most `room`. Only those that came into this node's
 // view, or back into it, within so long; UINT64_MAX: all.
@@ -112,6 +118,7 @@ void fleet_count_members(const struct fleet *fleet, struct control_status *statu
 void fleet_renew(struct fleet *fleet);       // what our alive record says has changed
 void fleet_renew_later(struct fleet *fleet); // the same, of what few ask for
 void fleet_dirty(struct fleet *fleet); // something that ownership depends on has: all jobs are looked at anew
+void fleet_set_free_slots(struct fleet *fleet, size_t count);
 void fleet_leave(struct fleet *fleet); // signs that this node goes for good, and tells it
 // What the alive record of this node has to say now. To be signed at once: it points to the node's addresses.
 struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t incarnation);

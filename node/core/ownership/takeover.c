@@ -111,13 +111,32 @@ static void note_unsent(struct takeovers *takeovers, struct job *job)
     job->has_unsent = true;
 }
 
-static void ask(struct takeovers *takeovers, struct job *job, const struct node_id *id)
+static void ask_up_to(struct takeovers *takeovers, struct job *job, const struct node_id *id, size_t count)
 {
     if (node_id_equal(id, &takeovers->self->id) || node_id_is_zero(id) || find_asked(job, id) ||
-        job->asked_count == JOBS_ASKED_MAX)
+        job->asked_count >= count)
         return;
     *APPEND(job->asked, job->asked_count, job->asked_capacity) = (struct jobs_asked){.id = *id};
     note_unsent(takeovers, job);
+}
+
+static void ask(struct takeovers *takeovers, struct job *job, const struct node_id *id)
+{
+    ask_up_to(takeovers, job, id, JOBS_ASKED_MAX);
+}
+
+// Whoever was handed an attempt may start it until it has answered (rule 8).
+static void ask_executors(struct takeovers *takeovers, struct job *job)
+{
+    for (size_t i = 0; i < job->known.count; i++) {
+        const struct known_due *due = &job->known.items[i];
+        for (size_t k = 0; k < due->attempt_count; k++) {
+            const struct known_attempt *attempt = &due->attempts[k];
+            if (attempt->status == LEDGER_OPEN && known_is_handed_over(attempt) &&
+                takeover_is_unsettled(takeovers, job, due))
+                ask_up_to(takeovers, job, &attempt->executor, JOBS_ASKED_MAX + PARTS_COUNT_MAX);
+        }
+    }
 }
 
 // The keepers of this view, and of the views without those that returned within the last hour: they all
@@ -150,6 +169,8 @@ void takeover_start(struct takeovers *takeovers, struct job *job)
 {
     assert(job->row && !job->is_each && job->tenure.role != TENURE_OWNER);
     struct node_id previous = job->tenure.promised.node;
+    if (job->tenure.is_told)
+        takeover_drop(takeovers, job);
     begin(takeovers, job);
     forget_asked(job);
     ask_keepers(takeovers, job);
@@ -202,6 +223,7 @@ void takeover_check(struct takeovers *takeovers, struct job *job)
 {
     if (job->tenure.role != TENURE_TAKING)
         return;
+    ask_executors(takeovers, job);
     for (size_t i = 0; i < job->asked_count; i++)
         if (is_awaited(takeovers, &job->asked[i]))
             return;
@@ -224,7 +246,8 @@ void takeover_drop(struct takeovers *takeovers, struct job *job)
 void takeover_drop_all(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++)
-        if (takeovers->jobs->items[i]->tenure.role != TENURE_NOT_MINE)
+        if (takeovers->jobs->items[i]->tenure.role != TENURE_NOT_MINE ||
+            takeovers->jobs->items[i]->tenure.is_told)
             takeover_drop(takeovers, takeovers->jobs->items[i]);
 }
 
@@ -338,15 +361,19 @@ static void ask_again(struct takeovers *takeovers, struct job *job, struct jobs_
         links_try_detour(takeovers->net, &asked->id);
 }
 
+void takeover_anew(struct takeovers *takeovers, struct job *job)
+{
+    takeover_drop(takeovers, job);
+    job->anew = TAKEOVER_ANEW_NEWS;
+    takeover_start(takeovers, job);
+}
+
 static void look(struct takeovers *takeovers, struct job *job)
 {
-    if (job->tenure.role == TENURE_OWNER && job->row && !job->is_each && has_news(takeovers, job)) {
-        takeover_drop(takeovers, job);
-        job->anew = TAKEOVER_ANEW_NEWS;
-        takeover_start(takeovers, job);
-    } else {
+    if (job->tenure.role == TENURE_OWNER && job->row && !job->is_each && has_news(takeovers, job))
+        takeover_anew(takeovers, job);
+    else
         owner_job(takeovers->jobs, job);
-    }
 }
 
 void takeover_tick(struct takeovers *takeovers)

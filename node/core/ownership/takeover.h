@@ -6,11 +6,11 @@
 //      '---------------------------------------+-----------------------------------------------'
 //                            answered somebody's take; slept; the job went; a node returned
 //
-// The taker asks the keepers of its view and the previous owner, with an epoch above any it has seen.
-// Who answers first makes its promise durable, gives up every attempt it is not running, and from then on
-// refuses epochs that are not higher. There is no time-out but death. Who is refused tries again after one to
-// two seconds, if it is still the first. A node whose disk keeps nothing any more answers all the same, with
-// all that it did not keep, and owns nothing until it is started again.
+// The taker asks the keepers of its view, the previous owner and whom that handed attempts over to, with an
+// epoch above any it has seen. Who answers first makes its promise durable, gives up every attempt it is not
+// running, and from then on refuses epochs that are not higher. There is no time-out but death. Who is
+// refused tries again after one to two seconds, if it is still the first. A node whose disk keeps nothing any
+// more answers all the same, with all that it did not keep, and owns nothing until it is started again.
 //
 // A taker says up to where it knows the job and which due times it knows no end of. The answer hands over
 // what the rules need: all about due times without an end, here or there, and live orders; and from the
@@ -156,7 +156,8 @@ void takeover_flush(struct takeovers *takeovers); // sends the questions; at the
 void takeover_check(struct takeovers *takeovers, struct job *job);
 // This node neither owns nor takes the job any more, and gives up for ever what waits for a run here.
 void takeover_drop(struct takeovers *takeovers, struct job *job);
-// The same of all jobs: this node is owner of nothing until it has taken again.
+void takeover_anew(struct takeovers *takeovers, struct job *job); // drops it and takes it again
+// Drops all jobs: this node is owner of nothing until it has taken again.
 void takeover_drop_all(struct takeovers *takeovers);
 // A node returned, and may have promised to others: what is owned or being taken is taken anew.
 void takeover_again(struct takeovers *takeovers);

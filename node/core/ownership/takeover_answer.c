@@ -114,7 +114,7 @@ static void promise(struct takeovers *takeovers, struct job *job, const struct l
 {
     assert(job->row && !job->is_each);
     stall_hand_over(takeovers->schedule, job);
-    if (job->tenure.role != TENURE_NOT_MINE)
+    if (job->tenure.role != TENURE_NOT_MINE || job->tenure.is_told)
         takeover_drop(takeovers, job);
     // Not for the same node: who asks again and again would never be looked after.
     if (!node_id_equal(&job->tenure.promised.node, &epoch->node))
@@ -176,6 +176,9 @@ static void look_at_open(struct takeovers *takeovers, struct takeover_answer *an
         struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .cause = due->key.cause};
         // What has happened is told as well, lest it happens again.
         bool is_told = takeover_is_unsettled(takeovers, job, due) || known_has_happened(&due->key);
+        const struct known_key whole = known_whole_of(&due->key);
+        if (jobs_is_part(job, &due->key.target) && known_find(&job->known, &whole))
+            continue; // it is told with that
         if (!hash_is_zero(&due->key.cause) && is_told && told++ < TOLD_CAUSE_COUNT_MAX)
             look(takeovers, answer, &query, &(struct takeover_query){.item = index});
     }

@@ -253,6 +253,16 @@ void queue_set_processes(struct queue *queue, uint32_t count)
     queue->look_ms = 0;
 }
 
+size_t queue_count_room(const struct queue *queue, const struct resources *demand)
+{
+    const struct queue_amounts amounts = amounts_of(queue, demand);
+    int64_t count = queue->waiting_count || queue->frozen_count ? 0 : queue->free.of[QUEUE_PROCESSES];
+    for (int kind = 0; kind < QUEUE_KIND_COUNT; kind++)
+        if (amounts.of[kind])
+            count = MIN_OF(count, queue->free.of[kind] / amounts.of[kind]);
+    return (size_t)MAX_OF(count, 0);
+}
+
 struct queue_entry *queue_add(struct queue *queue, const struct queue_wish *wish,
                               const struct resources *demand, uint64_t now_ms)
 {

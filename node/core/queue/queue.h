@@ -74,6 +74,8 @@ void queue_remove(struct queue *queue, struct queue_entry *entry); // it ended, 
 // something came or went, or at look_ms.
 enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_entry **ret_entry);
 
+// How many runs with this demand would start at once, if they came now and nobody gave way.
+size_t queue_count_room(const struct queue *queue, const struct resources *demand);
 // Of those that wait or are frozen the one after `last` in line; NULL first, and last.
 const struct queue_entry *queue_find_after(const struct queue *queue, const struct queue_entry *last);
 // What is taken of each thing that the node has. Returns how many those are.

@@ -40,7 +40,6 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
 {
     assert(claim->count > 0 && claim->attempt > 0 && claim->epoch.number > 0);
     assert(node_id_equal(&claim->epoch.node, &ledger->self->id)); // who claims does so under its own epoch
-    assert(node_id_equal(&claim->executor, &ledger->self->id));   // and for itself
     *APPEND(ledger->writer.claims, ledger->writer.claim_count, ledger->writer.claim_capacity) = *claim;
     known_claim(&job->known, claim);
 }
@@ -49,11 +48,14 @@ void ledger_writer_note_result(struct job *job, const struct ledger_result *resu
                                const struct node_id *signer)
 {
     known_result(&job->known, result, signer);
-    if (job->streak)
+    bool is_part = jobs_is_part(job, &result->occurrence.target);
+    bool tells_length = result->status == LEDGER_OK && !jobs_is_whole(job, &result->occurrence.target);
+    if (job->streak && !is_part)
         streak_result(job->streak, result);
-    jobs_note_last(&job->last, result->status,
-                   result->occurrence.due_ms ? result->occurrence.due_ms : result->started_ms);
-    for (uint32_t i = 0; result->status == LEDGER_OK && i < result->count; i++) {
+    if (!is_part)
+        jobs_note_last(&job->last, result->status,
+                       result->occurrence.due_ms ? result->occurrence.due_ms : result->started_ms);
+    for (uint32_t i = 0; tells_length && i < result->count; i++) {
         int64_t ended_ms = ledger_result_ended_ms(result, i);
         int64_t took_ms =
             ended_ms - ledger_result_started_ms(result, i) - (i ? 0 : (int64_t)result->usage.frozen_ms);
@@ -88,6 +90,8 @@ void ledger_writer_write_verdict(struct ledger *ledger, const struct ledger_verd
 void ledger_writer_note_verdict(struct job *job, const struct ledger_verdict *verdict)
 {
     known_verdict(&job->known, verdict);
+    if (jobs_is_part(job, &verdict->occurrence.target))
+        return;
     if (job->streak)
         streak_verdict(job->streak, verdict);
     jobs_note_last(&job->last, verdict->status, verdict->last_due_ms ? verdict->last_due_ms : verdict->at_ms);

@@ -175,6 +175,24 @@ void replication_hand_over(struct ledger *ledger, const struct node_id *to)
     free(envelopes);
 }
 
+bool replication_is_stored(const struct ledger *ledger, uint64_t first_ticket, uint64_t last_ticket,
+                           struct node_id *ret_awaited)
+{
+    *ret_awaited = ledger->self->id;
+    if (ledger->self->settled_ticket < last_ticket)
+        return false;
+    for (size_t i = 0; i < ledger->replication.count; i++) {
+        const struct replication_item *item = &ledger->replication.items[i];
+        bool is_meant = item->ticket >= first_ticket && item->ticket <= last_ticket;
+        for (size_t k = 0; is_meant && k < item->holder_count; k++) {
+            *ret_awaited = item->holders[k];
+            if (fleet_is_counted(ledger->fleet, ret_awaited) && fleet_keeps(ledger->fleet, ret_awaited))
+                return false;
+        }
+    }
+    return true;
+}
+
 bool replication_waits(const struct ledger *ledger)
 {
     for (size_t i = 0; i < ledger->replication.count; i++)

@@ -53,6 +53,10 @@ void replication_record(struct ledger *ledger, const struct hash *id, struct byt
 // The same for these nodes, beside those that were told already.
 void replication_record_at(struct ledger *ledger, const struct hash *id, struct bytes envelope,
                            const struct node_id *holders, size_t holder_count);
+// Are the records written with these tickets durable here, and at all their keepers that are there and keep
+// anything? If not, *ret_awaited is one that has not said so, or this node.
+bool replication_is_stored(const struct ledger *ledger, uint64_t first_ticket, uint64_t last_ticket,
+                           struct node_id *ret_awaited);
 // Some record of ours has not reached all that shall keep it.
 bool replication_waits(const struct ledger *ledger);
 // All that waits goes to this node, in the place of its keepers or beside them.

@@ -30,7 +30,7 @@ static struct queue_entry *add(struct schedule *schedule, const struct job *job,
 
 void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
-    assert(!pending->entry && job->tenure.role == TENURE_OWNER);
+    assert(!pending->entry && tenure_may_start(&job->tenure));
     pending->entry = add(schedule, job, pending->start_ms);
     pending->entry->owner = job;
     job->queued++;
@@ -51,7 +51,7 @@ void admission_adopt(struct schedule *schedule, struct job *job, struct run *run
 static int64_t ordered_until_ms(const struct schedule *schedule, const struct jobs_pending *pending)
 {
     bool is_ordered = pending->entry && pending->key.trigger == OCCURRENCE_ORDER && pending->attempt == 1 &&
-                      !pending->is_held;
+                      !pending->is_held && !jobs_is_part(pending->entry->owner, &pending->key.target);
     const struct table_order *row =
         is_ordered ? table_find_order(&schedule->self->table, &(struct record_id){pending->key.cause}) : NULL;
     // One that was in time for a run of its job to end has a moment for its turn.

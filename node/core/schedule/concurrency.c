@@ -58,7 +58,7 @@ bool concurrency_is_replaced(const struct schedule *schedule, const struct job *
         due_count += other->start_ms <= schedule->self->wall_ms && !other->entry &&
                      other->start_ms > pending->start_ms && !known_is_backfill(&other->key);
     }
-    return due_count &&
+    return due_count && !job->tenure.is_told && !job->parts_kind &&
            job->live + job->queued >= definition_parallel_count(jobs_definition(schedule->jobs, job)) &&
            policy_of(schedule, job, pending) == DEFINITION_BUSY_REPLACE;
 }
@@ -71,13 +71,15 @@ enum verdict_on_start concurrency_ask(struct schedule *schedule, struct job *job
         return START_NOW;
     switch (policy_of(schedule, job, pending)) {
     case DEFINITION_BUSY_ALLOW:
-        if (job->live + job->queued < definition_parallel_count(jobs_definition(schedule->jobs, job)))
+        if (schedule_count_active(schedule, job) <
+            definition_parallel_count(jobs_definition(schedule->jobs, job)))
             return START_NOW;
         break;
     case DEFINITION_BUSY_QUEUE:
         break;
     case DEFINITION_BUSY_REPLACE:
         runs_cancel(schedule->runs, job->name, NULL);
+        handover_cancel(schedule, job, NULL);
         break;
     case DEFINITION_BUSY_DEFAULT:
     case DEFINITION_BUSY_SKIP:

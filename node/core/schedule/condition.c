@@ -76,7 +76,7 @@ static void look_again(const struct schedule *schedule, struct job *job, const s
 
 void condition_hold(struct schedule *schedule, struct job *job, const struct run *run, const char *reading)
 {
-    assert(job->row && job->tenure.role == TENURE_OWNER);
+    assert(job->row && tenure_may_start(&job->tenure));
     int64_t wall_ms = schedule->self->wall_ms;
     int64_t limit_ms = run->ready_ms + (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
     int64_t until_ms = MIN_OF(limit_ms, replaced_ms(schedule, job, run) - CONDITION_LOOK_MS_MIN);

@@ -29,7 +29,7 @@ enum {
 
 // Wall time from which the wait of one that is being started counts.
 int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending);
-// Puts the attempt back in waiting or ends it. This node owns the job; `run` is the caller's to let go.
+// Puts the attempt back in waiting or ends it. This node may start it; `run` is the caller's to let go.
 void condition_hold(struct schedule *schedule, struct job *job, const struct run *run, const char *reading);
 
 #endif

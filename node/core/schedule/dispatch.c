@@ -2,6 +2,7 @@
 
 #include "node/core/job/jobs.h"
 #include "node/core/job/story.h"
+#include "node/core/membership/fleet.h"
 #include "node/core/queue/forecast.h"
 #include "node/core/run/runs.h"
 #include "node/core/schedule/schedule.h"
@@ -124,6 +125,7 @@ void dispatch_run(struct schedule *schedule)
     follow_setting(schedule);
     if (make_moves(schedule))
         predict(schedule);
+    fleet_set_free_slots(schedule->fleet, queue_count_room(&schedule->jobs->queue, &(struct resources){0}));
 }
 
 // Under srtf shorter runs could keep a long one frozen for ever, with all that it holds.

@@ -30,7 +30,7 @@ void launch_again(struct schedule *schedule, struct run *run)
 
 struct run *launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    assert(job->row && job->tenure.role == TENURE_OWNER && !job->is_denied);
+    assert(job->row && tenure_may_start(&job->tenure) && !job->is_denied);
     assert(pending->start_ms <= schedule->self->wall_ms);
     struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);
     struct run_id id =
@@ -45,7 +45,8 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
     run->state = RUN_STARTING;
     run->start = (struct frame_start){.definition = job->definition_id,
                                       .trigger = pending->key.trigger,
-                                      .targeted = !node_id_is_zero(&pending->key.target),
+                                      .targeted = node_id_equal(&pending->key.target, &schedule->self->id),
+                                      .part = parts_place_of(&pending->key.target),
                                       .due_ms = pending->key.due_ms,
                                       .cause = (enum frame_cause)pending->cause,
                                       .cause_record = pending->key.cause,

@@ -16,6 +16,7 @@
 #include "node/core/run/runs.h"
 #include "node/core/schedule/misfire.h"
 #include "node/core/schedule/schedule.h"
+#include "node/core/schedule/whole.h"
 #include "node/core/self/self.h"
 #include "proto/change.h"
 #include "proto/definition.h"
@@ -45,9 +46,8 @@ static bool means_due(const struct order *order, const struct known_due *due)
     return is_of_all;
 }
 
-// Did a person cancel what waits of this due time, since this wall time?
-static bool is_cancelled(const struct schedule *schedule, const struct job *job, const struct known_due *due,
-                         int64_t since_ms)
+bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,
+                           const struct known_due *due, int64_t since_ms)
 {
     for (const struct table_order *row = NULL; (row = table_next_order(&schedule->self->table, row));) {
         const struct order *order = &row->order;
@@ -85,14 +85,15 @@ static bool is_reported(const struct schedule *schedule, const struct job *job,
            !fleet_is_gone(schedule->fleet, &attempt->executor);
 }
 
-// Some attempt of it runs or waits here, or runs where it was reported when this node took the job.
+// Some attempt of it runs or waits here, or runs where it was reported or handed over to, or in parts.
 static bool goes_on(const struct schedule *schedule, const struct job *job, const struct known_due *due)
 {
     for (size_t i = 0; i < due->attempt_count; i++) {
         const struct known_attempt *attempt = &due->attempts[i];
         bool is_mine = node_id_equal(&attempt->executor, &schedule->self->id);
         if (attempt->status == LEDGER_OPEN &&
-            (is_mine ? runs_has(schedule->runs, &attempt->run) : is_reported(schedule, job, attempt)))
+            (is_mine ? runs_has(schedule->runs, &attempt->run) || whole_goes_on(job, attempt)
+                     : is_reported(schedule, job, attempt)))
             return true;
     }
     return schedule_is_waiting(job, &due->key);
@@ -161,7 +162,7 @@ static enum ledger_status verdict_of(const struct schedule *schedule, const stru
         (!plan->queued_ms && plan->first_ms + window_ms(schedule, job, plan) < schedule->self->wall_ms) ||
         start_time_is_over(schedule->jobs, job, &plan->key);
     enum ledger_status given_up = plan->may_have_run ? LEDGER_LOST : LEDGER_MISSED;
-    if (is_cancelled(schedule, job, due, plan->since_ms))
+    if (recovery_is_cancelled(schedule, job, due, plan->since_ms))
         return LEDGER_CANCELLED;
     if (plan->ends_machines)
         return LEDGER_LOST;
@@ -212,7 +213,7 @@ static void claim_again(struct schedule *schedule, struct job *job, const struct
                                                       plan->key.due_ms), // the clock may have fallen back
                                    .cause = (uint8_t)cause};
     if (plan->queued_ms) {
-        pending.start_ms = plan->queued_ms;
+        pending.start_ms = MAX_OF(plan->queued_ms, plan->key.due_ms);
         pending.cause = FRAME_QUEUED;
     }
     schedule_attempt(schedule, job, &pending);
@@ -272,6 +273,20 @@ struct retry_machines recovery_machines(const struct schedule *schedule)
     return (struct retry_machines){.is_refuted = is_refuted, .context = schedule->fleet};
 }
 
+// A part is never late, nor does it wait for more than its retry: the whole was let in. False: that is not
+// this node's to carry out, or not any more.
+static bool plan_part(const struct schedule *schedule, const struct job *job, bool is_retry,
+                      struct plan *plan)
+{
+    const struct known_key key = known_whole_of(&plan->key);
+    const struct known_due *whole = known_find(&job->known, &key);
+    const struct known_attempt *open = whole ? known_open_attempt(whole) : NULL;
+    if (!is_retry)
+        plan->start_ms = plan->first_ms = schedule->self->wall_ms;
+    plan->queued_ms = MAX_OF(plan->start_ms, schedule->self->wall_ms);
+    return open && whole_goes_on(job, open);
+}
+
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct known_due *due)
 {
     const struct known_attempt *open = known_open_attempt(due), *ended = known_last_ended(due);
@@ -307,10 +322,14 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct kn
         owner_look_later(schedule->jobs, job);
         return;
     }
+    if (plan.open && whole_take_up(schedule, job, due, plan.attempt))
+        return;
     if (plan.open)
         plan.fate = judge_attempt(schedule, plan.open);
-    if (plan.open && node_id_equal(&plan.open->executor, &schedule->self->id))
+    if (plan.open && node_id_equal(&plan.open->epoch.node, &schedule->self->id))
         plan.queued_ms = due->queued_ms;
+    if (jobs_is_part(job, &due->key.target) && !plan_part(schedule, job, ended != NULL, &plan))
+        return;
     plan.may_have_run = plan.fate == FATE_LOST && plan.first_ms <= schedule->self->wall_ms;
     plan.ended = recovery_machines(schedule);
     plan.ends_machines = retry_ends_machines(due, plan.may_have_run ? plan.open : NULL, &plan.ended);

@@ -31,5 +31,8 @@ bool recovery_order_is_for_me(const struct schedule *schedule, const struct orde
 
 // Who is still the process it was has not gone down, and who was expelled does not count.
 struct retry_machines recovery_machines(const struct schedule *schedule);
+// Did a person cancel what waits of this due time, since this wall time?
+bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,
+                           const struct known_due *due, int64_t since_ms);
 
 #endif

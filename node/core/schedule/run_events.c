@@ -164,7 +164,7 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job, 
 static void withdraw(struct schedule *schedule, struct run *run)
 {
     struct job *job = job_of(schedule, run);
-    bool is_over = job && job->tenure.role == TENURE_OWNER; // else it is claimed again by who takes the job
+    bool is_over = job && tenure_may_start(&job->tenure); // else it is claimed again by who takes the job
     if (is_over && start_time_is_over(schedule->jobs, job, &run->key))
         schedule_close_expired(schedule, job, &run->key);
     else if (is_over && is_too_late(schedule, job, run))
@@ -181,7 +181,7 @@ static bool renew_start(const struct schedule *schedule, struct run *run)
 {
     const struct job *job = job_of(schedule, run);
     bool is_order = run->key.trigger == OCCURRENCE_ORDER;
-    if (!job || !job->row || job->stall || job->tenure.role != TENURE_OWNER ||
+    if (!job || !job->row || job->stall || !tenure_may_start(&job->tenure) ||
         (!is_order && job->schedule_version != run->key.schedule_version) || is_too_late(schedule, job, run))
         return false;
     run->start.definition = job->definition_id;
@@ -204,7 +204,7 @@ static void held(struct schedule *schedule, struct run *run, const struct frame 
     struct job *job = job_of(schedule, run);
     run->sent_ms = 0;
     if (frame->rule == FRAME_RULE_LOOKING || run->is_cancelled || !job || !job->row ||
-        job->tenure.role != TENURE_OWNER)
+        !tenure_may_start(&job->tenure))
         return;
     condition_hold(schedule, job, run, frame->reason);
     let_go(schedule, run, job);
@@ -374,7 +374,7 @@ static void tell_given_up(struct schedule *schedule, const struct run *run, stru
 static void look_at_start(struct schedule *schedule, struct run *run)
 {
     struct job *job = jobs_find(schedule->jobs, run->job);
-    bool is_ours = !job || !job->row || job->life != run->life || job->tenure.role == TENURE_OWNER;
+    bool is_ours = !job || !job->row || job->life != run->life || tenure_may_start(&job->tenure);
     // Whoever was stopped first hears what the runner said meanwhile.
     uint64_t since_ms = MAX_OF(run->sent_ms, schedule->fleet->returned_ms);
     // The clock was set since. For the calendar the runner goes by what it shows.

@@ -20,6 +20,7 @@
 #include "node/core/schedule/misfire.h"
 #include "node/core/schedule/recovery.h"
 #include "node/core/schedule/stall.h"
+#include "node/core/schedule/whole.h"
 #include "node/core/self/self.h"
 #include "proto/sorted.h"
 
@@ -172,13 +173,13 @@ static void close_late(struct schedule *schedule, struct job *job, const struct 
 void schedule_expire(struct schedule *schedule, struct job *job)
 {
     size_t kept = 0;
-    if (!job->row || job->tenure.role != TENURE_OWNER || schedule->self->storage == EVENT_STORAGE_FAILED)
+    if (!job->row || !tenure_may_start(&job->tenure) || schedule->self->storage == EVENT_STORAGE_FAILED)
         return;
     for (size_t i = 0; i < job->pending_count; i++) {
         struct jobs_pending pending = job->pending[i];
         if (is_too_late(schedule, job, &pending)) {
             close_late(schedule, job, &pending);
-        } else if (!pending.entry && !schedule_is_possible(schedule, job) &&
+        } else if (!pending.entry && !schedule_may_start(schedule, job) &&
                    schedule->self->wall_ms > admission_limit_ms(schedule, job, &pending)) {
             admission_give_up(schedule, job, &pending);
         } else {
@@ -198,6 +199,8 @@ static bool ends_machines(struct schedule *schedule, struct job *job, const stru
     char text[200] = "";
     int64_t since_ms =
         MAX_OF(schedule->self->wall_ms - RETRY_PAUSE_MS, stamp_wall_ms(job->row->active->stamp));
+    if (job->tenure.is_told || jobs_is_part(job, &pending->key.target))
+        return false; // that was for the owner to say, and of the whole
     bool is_barred = pending->key.trigger != OCCURRENCE_ORDER && !known_is_backfill(&pending->key) &&
                      retry_has_ended_machines(&job->known, since_ms, &ended);
     if (is_barred) {
@@ -244,7 +247,20 @@ static bool is_closed(struct schedule *schedule, struct job *job, const struct j
     return true;
 }
 
-// False: it has its outcome.
+// Nothing of its job holds it up. False: it waits here no longer.
+static bool let_in(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
+{
+    if (!job->tenure.is_told && jobs_is_whole(job, &pending->key.target)) {
+        whole_begin(job, &pending->key);
+        return false;
+    }
+    if (!job->tenure.is_told && handover_place(schedule, job, pending))
+        return false;
+    admission_enter(schedule, job, pending);
+    return true;
+}
+
+// False: it has its outcome, or goes on elsewhere.
 static bool waits_on(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
     if (pending->start_ms > schedule->self->wall_ms) {
@@ -256,9 +272,7 @@ static bool waits_on(struct schedule *schedule, struct job *job, struct jobs_pen
         return false;
     }
     enum verdict_on_start verdict = pending->entry ? START_LATER : concurrency_ask(schedule, job, pending);
-    if (verdict == START_NOW)
-        admission_enter(schedule, job, pending);
-    return verdict != START_NEVER;
+    return verdict == START_NOW ? let_in(schedule, job, pending) : verdict == START_LATER;
 }
 
 static void admit_pending(struct schedule *schedule, struct job *job)
@@ -293,7 +307,7 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
     while (at < job->pending_count && job->pending[at].entry != entry)
         at++;
     assert(at < job->pending_count);
-    if (!schedule_is_possible(schedule, job) || job->pending[at].start_ms > schedule->self->wall_ms) {
+    if (!schedule_may_start(schedule, job) || job->pending[at].start_ms > schedule->self->wall_ms) {
         jobs_leave_queue(schedule->jobs, job, &job->pending[at]);
     } else {
         bool is_over = is_closed(schedule, job, &job->pending[at]);
@@ -310,10 +324,11 @@ void schedule_wake(struct schedule *schedule, struct job *job)
 {
     if (job->streak && job->row) // what has just ended may be one failure too many
         stall_follow(schedule, job);
-    if (schedule_is_possible(schedule, job)) {
-        for (size_t i = 0; !job->stall && i < job->slot_count; i++)
+    if (schedule_may_start(schedule, job)) {
+        for (size_t i = 0; !job->stall && !job->tenure.is_told && i < job->slot_count; i++)
             claim_slot(schedule, job, &job->slots[i]);
         admit_pending(schedule, job);
+        whole_advance(schedule, job);
     }
     schedule_job(schedule, job);
 }
@@ -378,6 +393,7 @@ void schedule_cancel(struct schedule *schedule, struct job *job, const struct ru
         jobs_leave_queue(schedule->jobs, job, &pending);
     }
     job->pending_count = kept;
+    handover_cancel(schedule, job, run);
     coalesce_write_job(schedule->runs, job->name);
     schedule_job(schedule, job);
 }

@@ -3,17 +3,19 @@
 // Shortly before a due time the owner writes the claim; at the due time it re-reads the table and
 // starts, so safety costs no lateness. What lies between a slot's cursor and now without a claim was
 // missed (or skipped while paused) and is settled as one stretch, the last of it started if the job
-// catches up. Nothing is started early, nothing without being the owner.
+// catches up. Nothing is started early, nothing without being the owner or told by it.
 //
 // What a due time meets on its way is decided beside this room: misfire.h (it passed), stall.h (the job
 // stands still), concurrency.h (another run lives), recovery.h (its claim has nobody). One that nothing of
 // this holds up is admitted to the run queue (admission.h), and launched when its turn comes (dispatch.h).
+// Or another node runs it (handover.h), or it is carried out in parts (whole.h).
 #ifndef NODE_CORE_SCHEDULE_SCHEDULE_H
 #define NODE_CORE_SCHEDULE_SCHEDULE_H
 
 #include "node/core/job/start_time.h"
 #include "node/core/ledger/known.h"
 #include "node/core/schedule/dispatch.h"
+#include "node/core/schedule/handover.h"
 #include "node/core/schedule/strays.h"
 #include "proto/frame.h"
 #include "proto/ledger.h"
@@ -26,6 +28,7 @@ struct jobs;
 struct jobs_pending;
 struct jobs_slot;
 struct ledger;
+struct net;
 struct queue_entry;
 struct run;
 struct runs;
@@ -42,6 +45,7 @@ enum {
 struct schedule {
     struct self *self;
     struct fleet *fleet;
+    struct net *net;
     struct jobs *jobs;
     struct ledger *ledger;
     struct answers *answers;
@@ -49,19 +53,24 @@ struct schedule {
     struct runs *runs;
     struct strays strays;
     struct dispatch dispatch;
+    struct handover handover;
     struct self_pause_reading *readings; // owned, by query
     size_t reading_count, reading_capacity;
 };
 
-// May this node start anything of the job now?
+bool schedule_can_run(const struct schedule *schedule, const struct job *job); // here, whoever owns it
+// May this node claim and start anything of the job now?
 bool schedule_is_possible(const struct schedule *schedule, const struct job *job);
+// May it start what is in waiting? Of a job that is another's, that is what it was told to.
+bool schedule_may_start(const struct schedule *schedule, const struct job *job);
+// Due times of the job that run or wait for their turn, here or elsewhere.
+uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job);
 // May due times of the job be claimed and judged, as far as asking the others goes?
 bool schedule_clock_is_settled(const struct schedule *schedule, const struct job *job);
 // Wall time at which the slot next wants to claim; INT64_MAX: never.
 int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
                                const struct jobs_slot *slot);
-// Fewer runs of the job than it allows live or are queued here, none elsewhere, and nothing in waiting goes
-// first.
+// Fewer due times of the job are active than it allows, and nothing in waiting goes first.
 bool schedule_waits_for_nothing(const struct schedule *schedule, const struct job *job,
                                 const struct jobs_pending *pending);
 // It was due and waited for nothing but the machine, and by now the runner would not start it.
@@ -120,6 +129,9 @@ void schedule_close(struct schedule *schedule, struct job *job, const struct kno
 // The same of one whose neighbours are known to be step_ms away; 0: it is written at once.
 void schedule_close_due(struct schedule *schedule, struct job *job, const struct known_key *key,
                         uint64_t step_ms, const struct ledger_verdict *shape);
+// Ends an attempt of this node for which no command ran. `shape` has status, reason and, if any, started_ms.
+void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct known_due *due,
+                            const struct known_attempt *attempt, const struct ledger_result *shape);
 // Ends one whose deadline has passed (job/start_time.h).
 void schedule_close_expired(struct schedule *schedule, struct job *job, const struct known_key *key);
 // Ends one that was in waiting, as `skipped`.

@@ -2,6 +2,7 @@
 
 #include "node/core/calendar/due.h"
 #include "node/core/cause/cause.h"
+#include "node/core/client/answer.h"
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/occurrence.h"
 #include "node/core/replication/ledger_writer.h"
@@ -62,10 +63,48 @@ void schedule_verdict(struct schedule *schedule, struct job *job, const struct k
     ledger_writer_write_verdict(schedule->ledger, &made);
 }
 
+void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct known_due *due,
+                            const struct known_attempt *attempt, const struct ledger_result *shape)
+{
+    assert(attempt->status == LEDGER_OPEN && node_id_equal(&attempt->executor, &schedule->self->id));
+    struct ledger_result result = *shape;
+    result.occurrence = jobs_occurrence(job, &due->key);
+    result.run = attempt->run;
+    result.attempt = attempt->number;
+    result.ended_ms = MAX_OF(shape->ended_ms, schedule->self->wall_ms);
+    result.exit_code = -1;
+    result.count = 1;
+    result.generation = attempt->generation;
+    result.definition = job->definition_id;
+    ledger_writer_note_result(job, &result, &schedule->self->id);
+    ledger_writer_write_result(schedule->ledger, &result);
+    answer_run_ended(schedule->answers, &result.run);
+}
+
+// Only its executor closes an attempt that was handed over (rule 8): the owner waits for a result.
+static void close_told(struct schedule *schedule, struct job *job, const struct known_key *key,
+                       const struct ledger_verdict *shape)
+{
+    const struct known_due *due = known_find(&job->known, key);
+    const struct ledger_result result = {.status = shape->status, .reason = shape->reason};
+    for (size_t i = due ? due->attempt_count : 0; i-- > 0;) {
+        const struct known_attempt *attempt = &due->attempts[i];
+        if (attempt->status == LEDGER_OPEN && attempt->generation == schedule->self->generation &&
+            node_id_equal(&attempt->executor, &schedule->self->id)) {
+            schedule_close_attempt(schedule, job, due, attempt, &result);
+            return;
+        }
+    }
+}
+
 void schedule_close_due(struct schedule *schedule, struct job *job, const struct known_key *key,
                         uint64_t step_ms, const struct ledger_verdict *shape)
 {
     assert(is_verdict(shape->status));
+    if (job->tenure.is_told && !job->settles) {
+        close_told(schedule, job, key, shape);
+        return;
+    }
     struct ledger_verdict made = *shape;
     made.occurrence = jobs_occurrence(job, key);
     made.last_due_ms = key->due_ms;

@@ -7,6 +7,7 @@
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
+#include "node/core/ledger/rollout.h"
 #include "node/core/ledger/streak.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/schedule/admission.h"
@@ -15,14 +16,24 @@
 #include "node/core/self/self.h"
 #include "proto/definition.h"
 
-bool schedule_is_possible(const struct schedule *schedule, const struct job *job)
+bool schedule_can_run(const struct schedule *schedule, const struct job *job)
 {
-    return job->row && job->tenure.role == TENURE_OWNER && !job->is_denied && !job->problem &&
-           (!job->streak || job->streak->is_read) && schedule_clock_is_settled(schedule, job) &&
+    return job->row && !job->is_denied && !job->problem && schedule_clock_is_settled(schedule, job) &&
            schedule->self->storage != EVENT_STORAGE_FAILED && schedule->self->slots &&
            jobs_runs_on(schedule->jobs, job, &schedule->self->id) &&
            owner_trusts_clock(schedule->jobs, job, &schedule->self->id) &&
            owner_knows_zone(schedule->jobs, job, &schedule->self->id);
+}
+
+bool schedule_is_possible(const struct schedule *schedule, const struct job *job)
+{
+    return job->tenure.role == TENURE_OWNER && (!job->streak || job->streak->is_read) &&
+           schedule_can_run(schedule, job);
+}
+
+bool schedule_may_start(const struct schedule *schedule, const struct job *job)
+{
+    return job->tenure.is_told ? schedule_can_run(schedule, job) : schedule_is_possible(schedule, job);
 }
 
 int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
@@ -41,17 +52,25 @@ int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job
     return end_ms ? end_ms : due_ms - SCHEDULE_AHEAD_MS;
 }
 
-// A run of the job that its executor, another node, reported when this node took the job.
-static bool runs_elsewhere(const struct schedule *schedule, const struct job *job)
+// Without a run here: on another node, or in parts. A rollout that has stopped holds nothing up.
+static bool goes_on_elsewhere(const struct schedule *schedule, const struct job *job,
+                              const struct known_due *due)
 {
-    for (size_t i = 0; i < job->known.count; i++) {
-        const struct known_attempt *open = known_open_attempt(&job->known.items[i]);
-        if (open && ledger_epoch_compare(&open->running, &job->tenure.epoch) == 0 &&
-            job->tenure.epoch.number && !node_id_equal(&open->executor, &schedule->self->id) &&
-            !fleet_is_gone(schedule->fleet, &open->executor))
-            return true;
-    }
-    return false;
+    const struct known_attempt *open = known_open_attempt(due);
+    if (!open || !job->tenure.epoch.number || ledger_epoch_compare(&open->running, &job->tenure.epoch) != 0 ||
+        jobs_is_part(job, &due->key.target))
+        return false;
+    if (node_id_equal(&open->executor, &schedule->self->id))
+        return !rollout_is_stopped(due, jobs_resumed_ms(job));
+    return !fleet_is_gone(schedule->fleet, &open->executor);
+}
+
+uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job)
+{
+    uint32_t count = job->parts_kind ? 0 : job->live + job->queued;
+    for (size_t i = 0; i < job->known.count; i++)
+        count += goes_on_elsewhere(schedule, job, &job->known.items[i]);
+    return count;
 }
 
 bool schedule_is_waiting(const struct job *job, const struct known_key *key)
@@ -75,9 +94,11 @@ static bool is_preceded(const struct schedule *schedule, const struct job *job,
 bool schedule_waits_for_nothing(const struct schedule *schedule, const struct job *job,
                                 const struct jobs_pending *pending)
 {
-    uint32_t count = job->live + job->queued;
+    if (job->tenure.is_told || jobs_is_part(job, &pending->key.target))
+        return true; // the owner has let it in, or the whole
+    uint32_t count = schedule_count_active(schedule, job);
     bool has_room = !count || count < jobs_definition(schedule->jobs, job)->max_parallel;
-    return has_room && !runs_elsewhere(schedule, job) && !is_preceded(schedule, job, pending);
+    return has_room && !is_preceded(schedule, job, pending);
 }
 
 // When something is to be done about what waits. Waiting for its turn, or for a run to end, it has its
@@ -99,8 +120,8 @@ static int64_t look_time_ms(const struct schedule *schedule, const struct job *j
 void schedule_job(struct schedule *schedule, struct job *job)
 {
     int64_t wake_ms = INT64_MAX;
-    if (schedule_is_possible(schedule, job)) {
-        for (size_t i = 0; !job->stall && i < job->slot_count; i++)
+    if (schedule_may_start(schedule, job)) {
+        for (size_t i = 0; !job->stall && !job->tenure.is_told && i < job->slot_count; i++)
             wake_ms = MIN_OF(wake_ms, schedule_claim_time_ms(schedule, job, &job->slots[i]));
         for (size_t i = 0; i < job->pending_count; i++)
             wake_ms = MIN_OF(wake_ms, look_time_ms(schedule, job, &job->pending[i]));

@@ -18,16 +18,6 @@
 
 #include <stdio.h>
 
-// Any resume will do, whatever it lifts: its signer wants the job to go on.
-static int64_t spoken_ms(const struct table_job *row)
-{
-    uint64_t stamp = row->active->stamp;
-    for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
-        if (record->kind == TABLE_RECORD_RESUME && record->is_live)
-            stamp = MAX_OF(stamp, record->stamp);
-    return stamp_wall_ms(stamp);
-}
-
 static void read_disk(struct schedule *schedule, struct job *job)
 {
     const struct effect_query query = {.query = ++schedule->self->last_query,
@@ -50,7 +40,7 @@ void self_pause_follow(struct schedule *schedule, struct job *job)
     }
     if (!job->streak)
         job->streak = base_alloc(1, sizeof *job->streak);
-    job->streak->since_ms = spoken_ms(job->row);
+    job->streak->since_ms = MAX_OF(stamp_wall_ms(job->row->active->stamp), jobs_resumed_ms(job));
     if (job->tenure.role != TENURE_OWNER || !schedule->self->is_ready)
         return;
     if (clock_is_sure(schedule->self))

@@ -124,12 +124,12 @@ static struct job *find_defined(const struct schedule *schedule, const struct fr
         if (!job->row || !hash_equal(&job->definition_id, &frame->start.definition))
             continue;
         bool is_order = frame->start.trigger == FRAME_TRIGGER_ORDER;
-        *ret_key =
-            (struct known_key){.schedule_version = is_order ? 0 : job->schedule_version,
-                               .trigger = frame->start.trigger,
-                               .target = frame->start.targeted ? schedule->self->id : (struct node_id){{0}},
-                               .due_ms = frame->start.due_ms,
-                               .cause = frame->start.cause_record};
+        *ret_key = (struct known_key){.schedule_version = is_order ? 0 : job->schedule_version,
+                                      .trigger = frame->start.trigger,
+                                      .target = frame->start.targeted ? schedule->self->id
+                                                                      : parts_target(frame->start.part),
+                                      .due_ms = frame->start.due_ms,
+                                      .cause = frame->start.cause_record};
         return job;
     }
     return NULL;

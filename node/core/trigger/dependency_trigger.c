@@ -50,7 +50,8 @@ static struct budget budget_of(const struct schedule *schedule, const struct job
         count_due(schedule, known_find(&job->known, &other), &budget);
     }
     for (size_t i = 0; !upstream && i < job->known.count; i++)
-        if (job->known.items[i].key.trigger == key->trigger)
+        if (job->known.items[i].key.trigger == key->trigger &&
+            !jobs_is_part(job, &job->known.items[i].key.target))
             count_due(schedule, &job->known.items[i], &budget);
     return budget;
 }

@@ -35,6 +35,12 @@ static bool was_there(const struct schedule *schedule, const struct job *job, co
     return !job->is_each || (self && directory_node_joined_ms(self) <= stamp_wall_ms(order->stamp));
 }
 
+// A job that has one owner is that one's to see to, whichever node is to run it (job/placement.h).
+static bool concerns(const struct schedule *schedule, const struct job *job, const struct order *order)
+{
+    return (order->action == ORDER_RUN && job && !job->is_each) || recovery_order_is_for_me(schedule, order);
+}
+
 // Is it an order to run this job, as it lives, that is to be carried out here?
 static bool is_mine(const struct schedule *schedule, const struct job *job, const struct order *order)
 {
@@ -92,11 +98,11 @@ void orders_follow(struct schedule *schedule, const struct table_order *row)
     const struct order *order = &row->order;
     char name[NAME_JOB_ROOM];
     recovery_order_job(order, name);
-    if (!schedule->self->is_ready || table_order_is_denied(row) ||
-        !recovery_order_is_for_me(schedule, order) || order->not_after_ms < schedule->self->wall_ms ||
+    struct job *job = jobs_find(schedule->jobs, name);
+    if (!schedule->self->is_ready || table_order_is_denied(row) || !concerns(schedule, job, order) ||
+        order->not_after_ms < schedule->self->wall_ms ||
         stamp_wall_ms(order->stamp) + ORDERS_AGE_MS < schedule->self->wall_ms)
         return;
-    struct job *job = jobs_find(schedule->jobs, name);
     if (order->action == ORDER_CANCEL) {
         bool is_one = memcmp(&order->run, &(struct run_id){{0}}, sizeof order->run) != 0;
         runs_cancel(schedule->runs, name, is_one ? &order->run : NULL);
@@ -147,12 +153,12 @@ void orders_tick(struct schedule *schedule)
         const struct order *order = &row->order;
         int64_t over_ms = schedule->self->wall_ms - order->not_after_ms;
         char name[NAME_JOB_ROOM];
-        if (over_ms < ORDERS_GRACE_MS || over_ms > ORDERS_CLOSE_MS || table_order_is_denied(row) ||
-            !recovery_order_is_for_me(schedule, order))
+        if (over_ms < ORDERS_GRACE_MS || over_ms > ORDERS_CLOSE_MS || table_order_is_denied(row))
             continue;
         recovery_order_job(order, name);
         struct job *job = jobs_find(schedule->jobs, name);
-        if (is_mine(schedule, job, order) && (job->tenure.role == TENURE_OWNER || job->settles) &&
+        if (concerns(schedule, job, order) && is_mine(schedule, job, order) &&
+            (job->tenure.role == TENURE_OWNER || job->settles) &&
             schedule->self->storage != EVENT_STORAGE_FAILED && !is_taken_up(job, &row->record->id.hash))
             close_order(schedule, job, &row->record->id.hash);
     }

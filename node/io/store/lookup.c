@@ -65,13 +65,19 @@ static int load_meta(struct reading *reading)
 // A claim is unsettled without a result: its own, or a range of them that says its due time went well. A
 // block of claims is unsettled until results cover as many due times as it counts.
 #define RESULT_OF_CLAIM SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
+// With an old one comes what else bears on its due time: the runs it was handed over to, and its parts.
 static const char RECENT_OR_UNSETTLED[] =
-    "SELECT ledger, position FROM item i WHERE at >= ?1 OR last >= ?1 OR kind = 64 AND ("
+    "WITH found AS MATERIALIZED (SELECT ledger, position, job, target, cause, last, at < ?1 AND last < ?1 "
+    "AND count = 1 AS is_old FROM item i WHERE at >= ?1 OR last >= ?1 OR kind = 64 AND ("
     "count = 1 AND NOT EXISTS (SELECT 1 FROM item r WHERE r.run = i.run AND r.kind = 66) AND NOT EXISTS "
     "(SELECT 1 FROM item r WHERE r.kind = 66 AND r.count > 1 AND " RESULT_OF_CLAIM
     ") OR count > 1 AND count > ("
     "SELECT COALESCE(SUM((MIN(d.last, i.last) - MAX(d.first, i.first)) / i.step + 1), 0) FROM ("
-    "SELECT DISTINCT r.first, r.last FROM item r WHERE r.kind = 66 AND " RESULT_OF_CLAIM ") d))";
+    "SELECT DISTINCT r.first, r.last FROM item r WHERE r.kind = 66 AND " RESULT_OF_CLAIM ") d)))"
+    "SELECT ledger, position FROM found UNION SELECT b.ledger, b.position FROM found f JOIN item b INDEXED "
+    "BY "
+    "item_job ON b.job = f.job AND b.last = f.last WHERE f.is_old AND b.cause IS f.cause AND b.count = 1 AND "
+    "(b.kind IN (64, 66) OR b.target != f.target)";
 
 // Recent is counted back from the last due time known where that lies before the clock's time: a node
 // that was off for a week, or whose clock fell back, still learns what it did last. Where that clock and the

@@ -1,0 +1,350 @@
+#include "node/core/schedule/handover.h"
+
+#include "gossip/gossip.h"
+#include "node/core/cause/ends.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/placement.h"
+#include "node/core/job/story.h"
+#include "node/core/ledger/occurrence.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/replication/ledger_writer.h"
+#include "node/core/replication/replication.h"
+#include "node/core/schedule/schedule.h"
+#include "node/core/self/self.h"
+#include "node/core/transport/links.h"
+#include "proto/definition.h"
+#include "proto/sorted.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void handover_deinit(struct handover *handover)
+{
+    free(handover->items);
+    *handover = (struct handover){0};
+}
+
+static struct known_key key_of(const struct handover_item *item)
+{
+    return known_key_of(&item->claim.occurrence, item->claim.occurrence.due_ms);
+}
+
+static struct handover_item *add(struct schedule *schedule, enum handover_state state,
+                                 const struct ledger_claim *claim, int64_t since_ms)
+{
+    struct handover *handover = &schedule->handover;
+    struct handover_item *item = APPEND(handover->items, handover->count, handover->capacity);
+    *item = (struct handover_item){.state = state, .claim = *claim, .since_ms = MAX_OF(since_ms, 0)};
+    return item;
+}
+
+static struct handover_item *find(const struct handover *handover, const struct run_id *run,
+                                  const struct ledger_epoch *epoch)
+{
+    for (size_t i = handover->count; i-- > 0;)
+        if (run_id_equal(&handover->items[i].claim.run, run) &&
+            ledger_epoch_compare(&handover->items[i].claim.epoch, epoch) == 0)
+            return &handover->items[i];
+    return NULL;
+}
+
+static struct ledger_claim claim_for(struct schedule *schedule, const struct job *job,
+                                     const struct known_key *key, const struct known_attempt *attempt)
+{
+    const struct occurrence_id occurrence = jobs_occurrence_id(job, key);
+    struct ledger_claim claim = schedule_claim_of(schedule, job, key, attempt->number);
+    claim.executor = attempt->executor;
+    claim.executor_generation = attempt->generation;
+    claim.run = run_id_of(&occurrence, &claim.executor, claim.executor_generation, claim.attempt);
+    return claim;
+}
+
+static struct ledger_claim claim_anew(struct schedule *schedule, const struct job *job,
+                                      const struct jobs_pending *pending, const struct node_id *executor)
+{
+    const struct known_attempt attempt = {.number = pending->attempt,
+                                          .executor = *executor,
+                                          .generation = fleet_generation(schedule->fleet, executor)};
+    return claim_for(schedule, job, &pending->key, &attempt);
+}
+
+// What comes after other jobs is started on the evidence of their ends.
+static void say(struct schedule *schedule, const struct job *job, struct handover_item *item,
+                enum message_tell_word word)
+{
+    const struct known_key key = key_of(item);
+    const struct message_tell tell = {word, item->tries >= HANDOVER_PATIENCE_TRIES, item->since_ms,
+                                      item->claim};
+    struct buffer body = {0};
+    if (job->follows && item->tries <= HANDOVER_PATIENCE_TRIES)
+        (void)ends_send(schedule->causes, job, &key, &item->claim.executor);
+    message_tell_encode(&tell, &body);
+    (void)links_send(schedule->net, &item->claim.executor, MESSAGE_TELL, buffer_view(&body));
+    buffer_deinit(&body);
+}
+
+// Its next ping will tell how it really is.
+static void take_slot(struct schedule *schedule, const struct node_id *node)
+{
+    uint8_t count = (uint8_t)MAX_OF(fleet_free_slots(schedule->fleet, node) - 1, 0);
+    if (node_id_equal(node, &schedule->self->id))
+        schedule->fleet->free_slots = count;
+    else
+        gossip_note_free_slots(schedule->fleet->gossip, node, count);
+}
+
+static void give(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+                 const struct node_id *executor)
+{
+    assert(job->tenure.role == TENURE_OWNER && !job->is_each && !pending->entry);
+    assert(!node_id_equal(executor, &schedule->self->id));
+    const struct ledger_claim claim = claim_anew(schedule, job, pending, executor);
+    struct handover_item *item = add(schedule, HANDOVER_CLAIMED, &claim, pending->start_ms);
+    item->first_ticket = schedule->self->outbox.ticket + 1;
+    item->next_ms = schedule->self->now_ms + HANDOVER_PATIENCE_TRIES * HANDOVER_AGAIN_MS;
+    ledger_writer_claim(schedule->ledger, job, &claim);
+    struct known_due *due = known_find(&job->known, &pending->key);
+    known_find_attempt(due, &claim.run)->running = job->tenure.epoch;
+    due->queued_ms = pending->start_ms; // should it come back, it is not late
+}
+
+static bool choose(struct schedule *schedule, const struct job *job, struct placement_wish wish,
+                   struct node_id *ret_node)
+{
+    struct node_id declined[HANDOVER_OFFER_COUNT];
+    for (size_t i = 0; i < schedule->handover.count && wish.declined_count < COUNT_OF(declined); i++) {
+        const struct handover_item *item = &schedule->handover.items[i];
+        bool has_not_agreed =
+            item->state == HANDOVER_DECLINED || (item->state == HANDOVER_OFFERED && item->tries);
+        if (has_not_agreed && strcmp(item->claim.occurrence.job, job->name) == 0)
+            declined[wish.declined_count++] = item->claim.executor;
+    }
+    wish.declined = declined;
+    if (!placement_choose(schedule->jobs, job, &wish, ret_node))
+        return false;
+    take_slot(schedule, ret_node);
+    return true;
+}
+
+// A verdict teaches nothing of a due time that nobody claimed, and the whole would wait for it.
+static void close_unplaced(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    char reason[160];
+    const struct ledger_claim claim = schedule_claim_of(schedule, job, &pending->key, pending->attempt);
+    if (!known_find(&job->known, &pending->key))
+        ledger_writer_claim(schedule->ledger, job, &claim);
+    placement_explain(schedule->jobs, job, &pending->key, reason, sizeof reason);
+    schedule_close(schedule, job, &pending->key, pending->attempt > 1 ? LEDGER_LOST : LEDGER_MISSED, reason);
+}
+
+bool handover_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    struct node_id node;
+    if (pending->is_placed || !placement_is_needed(schedule->jobs, job, &pending->key, pending->attempt))
+        return false;
+    if (!choose(schedule, job, (struct placement_wish){.key = &pending->key}, &node))
+        close_unplaced(schedule, job, pending);
+    else if (node_id_equal(&node, &schedule->self->id))
+        return false;
+    else
+        give(schedule, job, pending, &node);
+    return true;
+}
+
+// --- a busy owner ---
+
+// A keeper of an older build would take the job without asking the executor.
+static bool keepers_understand(struct schedule *schedule, const struct job *job)
+{
+    struct owner_rank rank;
+    owner_rank(schedule->jobs, job, NULL, 0, &rank);
+    for (size_t i = 0; i < rank.count; i++)
+        if (!fleet_has_queue(schedule->fleet, &rank.nodes[i]))
+            return false;
+    return true;
+}
+
+static bool is_offered(const struct handover *handover, const struct job *job, const struct known_key *key)
+{
+    for (size_t i = 0; i < handover->count; i++) {
+        const struct handover_item *item = &handover->items[i];
+        const struct known_key its = key_of(item);
+        if (item->state == HANDOVER_OFFERED && !item->tries && known_key_compare(&its, key) == 0 &&
+            strcmp(item->claim.occurrence.job, job->name) == 0)
+            return true;
+    }
+    return false;
+}
+
+// Whether the conditions of a job hold elsewhere, no ping tells.
+static void offer(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    const struct placement_wish wish = {.key = &pending->key, .is_relief = true};
+    struct node_id node;
+    if (job->is_each || !schedule_is_possible(schedule, job) ||
+        jobs_definition(schedule->jobs, job)->when.count ||
+        is_offered(&schedule->handover, job, &pending->key) || !keepers_understand(schedule, job) ||
+        !choose(schedule, job, wish, &node))
+        return;
+    const struct ledger_claim claim = claim_anew(schedule, job, pending, &node);
+    struct handover_item *item = add(schedule, HANDOVER_OFFERED, &claim, pending->start_ms);
+    item->next_ms = schedule->self->now_ms + HANDOVER_AGAIN_MS;
+    say(schedule, job, item, MESSAGE_TELL_OFFER);
+}
+
+void handover_offer(struct schedule *schedule)
+{
+    const struct queue *queue = &schedule->jobs->queue;
+    const struct queue_entry *entry = NULL;
+    if (!queue->waiting_count || fleet_is_alone(schedule->fleet))
+        return;
+    for (int i = 0; i < HANDOVER_OFFER_COUNT && (entry = queue_find_after(queue, entry)); i++) {
+        if (entry->state != QUEUE_WAITING ||
+            queue_entry_spent_ms(entry, QUEUE_WAITING, schedule->self->now_ms) < HANDOVER_WAITED_MS)
+            continue;
+        struct job *job = entry->owner;
+        for (size_t k = 0; k < job->pending_count; k++)
+            if (job->pending[k].entry == entry)
+                offer(schedule, job, &job->pending[k]);
+    }
+}
+
+// Its turn may have come here meanwhile.
+static void welcomed(struct schedule *schedule, struct job *job, struct handover_item offered)
+{
+    const struct known_key key = key_of(&offered);
+    for (size_t i = 0; i < job->pending_count; i++) {
+        struct jobs_pending pending = job->pending[i];
+        if (!pending.entry || pending.attempt != offered.claim.attempt ||
+            known_key_compare(&pending.key, &key))
+            continue;
+        jobs_leave_queue(schedule->jobs, job, &pending);
+        SORTED_REMOVE(job->pending, job->pending_count, i);
+        story_add(schedule->self, job, &key, "handed over to %s: it has room, and this node has none",
+                  fleet_node_name(schedule->fleet, &offered.claim.executor));
+        give(schedule, job, &pending, &offered.claim.executor);
+        schedule_job(schedule, job);
+        return;
+    }
+}
+
+bool handover_answered(struct schedule *schedule, struct job *job, const struct message_tell *tell)
+{
+    struct handover *handover = &schedule->handover;
+    struct handover_item *item = find(handover, &tell->claim.run, &job->tenure.epoch);
+    bool is_refusal = tell->word == MESSAGE_TELL_REFUSED;
+    if (!item || job->tenure.role != TENURE_OWNER ||
+        item->state != (is_refusal ? HANDOVER_TOLD : HANDOVER_OFFERED) ||
+        !node_id_equal(&item->claim.executor, &tell->claim.executor) ||
+        strcmp(item->claim.occurrence.job, job->name) != 0)
+        return false;
+    if (tell->word == MESSAGE_TELL_WELCOME) {
+        const struct handover_item offered = *item;
+        SORTED_REMOVE(handover->items, handover->count, (size_t)(item - handover->items));
+        welcomed(schedule, job, offered);
+        return false;
+    }
+    item->state = HANDOVER_DECLINED;
+    item->next_ms = schedule->self->now_ms + HANDOVER_DECLINED_MS;
+    return is_refusal;
+}
+
+// --- telling ---
+
+// NULL: it has ended or is lost, or this node has given up the job since.
+static const struct known_attempt *find_open(const struct schedule *schedule, const struct job *job,
+                                             const struct handover_item *item)
+{
+    const struct known_key key = key_of(item);
+    bool is_owned = job && job->row && job->life == item->claim.occurrence.life &&
+                    job->tenure.role == TENURE_OWNER &&
+                    ledger_epoch_compare(&job->tenure.epoch, &item->claim.epoch) == 0;
+    const struct known_due *due = is_owned ? known_find(&job->known, &key) : NULL;
+    const struct known_attempt *attempt = due ? known_find_attempt(due, &item->claim.run) : NULL;
+    return attempt && attempt->status == LEDGER_OPEN && !fleet_is_gone(schedule->fleet, &attempt->executor)
+               ? attempt
+               : NULL;
+}
+
+// False: it is done with.
+static bool tell_executor(struct schedule *schedule, struct handover_item *item)
+{
+    const struct job *job = jobs_find(schedule->jobs, item->claim.occurrence.job);
+    const struct known_attempt *attempt = find_open(schedule, job, item);
+    if (!attempt)
+        return false;
+    if (item->tries >= HANDOVER_PATIENCE_TRIES && !links_is_open(schedule->net, &item->claim.executor))
+        links_try_detour(schedule->net, &item->claim.executor);
+    say(schedule, job, item, attempt->is_cancelled ? MESSAGE_TELL_CANCEL : MESSAGE_TELL_START);
+    uint64_t again_ms = (uint64_t)HANDOVER_AGAIN_MS << MIN_OF(item->tries, 16U);
+    item->state = HANDOVER_TOLD;
+    item->next_ms = schedule->self->now_ms + MIN_OF(again_ms, (uint64_t)HANDOVER_AGAIN_MS_MAX);
+    item->tries++;
+    return true;
+}
+
+static bool await_keepers(struct schedule *schedule, struct handover_item *item)
+{
+    struct node_id awaited;
+    if (!item->last_ticket)
+        item->last_ticket = schedule->self->outbox.ticket;
+    assert(item->last_ticket >= item->first_ticket); // the claim is written
+    if (replication_is_stored(schedule->ledger, item->first_ticket, item->last_ticket, &awaited))
+        return tell_executor(schedule, item);
+    if (schedule->self->now_ms < item->next_ms)
+        return true;
+    item->next_ms = schedule->self->now_ms + HANDOVER_AGAIN_MS;
+    if (!node_id_equal(&awaited, &schedule->self->id)) // the wire may be missing
+        links_try_detour(schedule->net, &awaited);
+    return find_open(schedule, jobs_find(schedule->jobs, item->claim.occurrence.job), item) != NULL;
+}
+
+static bool look_after(struct schedule *schedule, struct handover_item *item)
+{
+    if (item->state == HANDOVER_CLAIMED)
+        return await_keepers(schedule, item);
+    if (schedule->self->now_ms < item->next_ms)
+        return true;
+    if (item->state == HANDOVER_TOLD)
+        return tell_executor(schedule, item);
+    item->next_ms = schedule->self->now_ms + HANDOVER_DECLINED_MS;
+    return item->state == HANDOVER_OFFERED && !item->tries++; // a late welcome still counts
+}
+
+void handover_tell(struct schedule *schedule)
+{
+    struct handover *handover = &schedule->handover;
+    size_t kept = 0;
+    for (size_t i = 0; i < handover->count; i++)
+        if (look_after(schedule, &handover->items[i]) && kept++ != i)
+            handover->items[kept - 1] = handover->items[i];
+    handover->count = kept;
+}
+
+// One that was running when this node took the job was never told by it.
+static void cancel(struct schedule *schedule, struct job *job, const struct known_key *key,
+                   struct known_attempt *attempt)
+{
+    attempt->is_cancelled = true;
+    if (node_id_equal(&attempt->executor, &schedule->self->id) ||
+        !fleet_has_queue(schedule->fleet, &attempt->executor))
+        return;
+    const struct ledger_claim claim = claim_for(schedule, job, key, attempt);
+    struct handover_item *item = find(&schedule->handover, &attempt->run, &job->tenure.epoch);
+    if (!item)
+        item = add(schedule, HANDOVER_TOLD, &claim, attempt->claimed_ms);
+    item->next_ms = 0;
+}
+
+void handover_cancel(struct schedule *schedule, struct job *job, const struct run_id *run)
+{
+    for (size_t i = 0; job->row && job->tenure.role == TENURE_OWNER && i < job->known.count; i++) {
+        const struct known_due *due = &job->known.items[i];
+        for (size_t k = 0; (!run || known_find_attempt(due, run)) && k < due->attempt_count; k++) {
+            struct known_attempt *attempt = &due->attempts[k];
+            if (attempt->status == LEDGER_OPEN && !attempt->is_cancelled &&
+                ledger_epoch_compare(&attempt->running, &job->tenure.epoch) == 0)
+                cancel(schedule, job, &due->key, attempt);
+        }
+    }
+}
