@@ -13,10 +13,16 @@ class Story(story.Story):
     """Has self.fleet and self.nodes: three machines that know each other, each with the same right to own."""
 
     labels = {}  # of nodes, by name: what comes after --label
+    agent_options = ()
 
     def setUp(self):
-        first = self.fleet.first_node(NAMES[0])
-        self.nodes = [first] + [self.fleet.join(name, first, *self.label_options(name)) for name in NAMES[1:]]
+        first = self.fleet.node(NAMES[0])
+        first.init()
+        first.start(*self.agent_options)
+        self.nodes = [first]
+        for name in NAMES[1:]:
+            self.nodes.append(self.fleet.join(name, first, *self.label_options(name), start=False))
+            self.nodes[-1].start(*self.agent_options)
         for node in self.nodes:
             fleet.wait_until(lambda: alive_count(node) == len(self.nodes), 30, f"{node.name} sees all")
         # Who came a moment ago keeps and does not own yet; from here on the owners stay what they are.

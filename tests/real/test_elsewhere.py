@@ -1,0 +1,50 @@
+# test_elsewhere.py - runs on another node than their owner: by order, for a retry, and when the owner is busy.
+import os
+
+import fleet
+import story
+import trio
+
+LATER = ("--at", "in 5h")
+
+
+class Elsewhere(trio.Story):
+    agent_options = ("--slots", "1")
+
+    def test_other_nodes(self):
+        self.check_ordered()
+        self.check_retried()
+        self.check_busy_owner()
+
+    def check_ordered(self):
+        self.nodes[0].add("where", *LATER, "--shell", "echo $KATYDID_NODE")
+        owner = self.owner_of("where")
+        for node in [owner, *self.others(owner)]:
+            end = self.nodes[0].ask("run", "where", "--on", node.name, "--wait")
+            self.assertEqual(owner.run("logs", end["run"]).stdout, f"{node.name}\n")
+        self.assertEqual(len(owner.runs("where")), 3)
+        self.assertIn(f"ok, on {node.name} for its owner {owner.name}", owner.run("why", "where").stdout)
+
+    def check_retried(self):
+        mark = self.mark("tries")
+        self.nodes[0].add("tries", *LATER, "--retry", "2", "--retry-delay", "100ms", "--retry-on", "other",
+                          "--shell", f"{mark.line}; test $KATYDID_ATTEMPT = 3")
+        self.nodes[0].run("run", "tries", "--wait")
+        self.assertEqual(sorted(node for _, _, node, _ in mark.starts()), list(trio.NAMES))
+
+    def check_busy_owner(self):
+        owner, hog, gate = self.owner_of("where"), self.mark("hog"), self.fleet.path("gate")
+        owner.add("hog", *LATER, "--node", owner.name, "--length", "1h", "--shell",
+                  f"{hog.line}; until test -e {gate}; do sleep 0.1; done")
+        owner.run("run", "hog")
+        fleet.wait_until(hog.starts, 30, "its only slot is taken")
+        end = owner.ask("run", "where", "--wait")
+        os.mkdir(gate)
+        self.assertNotEqual(end["node"], owner.name)
+        self.assertEqual([(row["owner"], row["node"]) for row in owner.runs("where")[:1]], [(owner.name, end["node"])])
+        self.assertEqual((len(owner.runs("where")), owner.runs("where", "--duplicates")), (4, []))
+        self.assertIn(f"handed attempt 1 to {end['node']}", owner.run("why", "where").stdout)
+
+
+if __name__ == "__main__":
+    story.main()

@@ -1,0 +1,82 @@
+# test_parts.py - a due time in several runs: shards, N nodes; what people see of them; a shard whose node dies.
+import os
+
+import fleet
+import story
+import trio
+
+LATER = ("--at", "in 5h")
+
+
+class Parts(trio.Story):
+    def test_shards_and_nodes(self):
+        self.node = self.nodes[0]
+        self.check_too_many()
+        self.check_shards()
+        self.check_failing_shard()
+        self.check_two_nodes()
+        self.check_killed_node()
+
+    def check_too_many(self):
+        said = self.node.run("add", "wide", *LATER, "--spread", "4", *fleet.USER, "--", "true", status=fleet.FAILED).stderr
+        self.assertRegex(said, r"^katydid: wide: .* 4 nodes, and 3 nodes match;.*\n$")
+
+    def check_shards(self):
+        node, after = self.node, self.mark("after")
+        said = node.run("add", "cut", *LATER, "--shards", "5", *fleet.USER, "--shell",
+                        "echo $KATYDID_SHARD of $KATYDID_SHARDS").stderr
+        self.assertIn("5 shards, and 3 nodes match: a node takes several", said)
+        node.add("then", "--after", "cut", "--busy", "allow", "--shell", after.line)
+        self.wait_equal_tables()
+        end = node.ask("run", "cut", "--wait")
+        self.assertEqual([(part["shard"], part["outcome"]) for part in end["parts"]], [(n, "ok") for n in range(5)])
+        self.assertGreater(len({part["node"] for part in end["parts"]}), 1)
+        for name in ("cut", end["run"][:8]):
+            self.assertEqual(self.nodes[1].run("logs", name).stdout, "".join(f"{n} of 5\n" for n in range(5)))
+        (whole,) = self.nodes[2].ask("runs", "cut", "--limit", "1")["items"]
+        self.assertEqual((whole["outcome"], whole["node"], len(whole["parts"])), ("ok", None, 5))
+        self.assertEqual(node.runs("cut", "--duplicates"), [])
+        table = node.run("runs", "cut").stdout
+        self.assertRegex(table, r"\n  shard 3/5 +ok +(anna|bert|cleo) ")
+        self.assertLessEqual(max(map(len, table.splitlines())), 80, table)
+        fleet.wait_until(lambda: node.ended("then", "ok"), 30, "what comes after it runs")
+        self.assertEqual((len(node.runs("then")), len(after.starts())), (1, 1), "once, after the whole")
+
+    def check_failing_shard(self):
+        self.node.add("odd", *LATER, "--shards", "3", "--retry", "1", "--retry-delay", "100ms",
+                      "--shell", "test $KATYDID_SHARD != 1")
+        end = self.node.ask("run", "odd", "--wait", status=fleet.FAILED)
+        self.assertIn("1 of 3", end["reason"])
+        self.assertEqual([part["outcome"] for part in end["parts"]], ["ok", "failed", "ok"])
+        (whole,) = self.node.runs(None, "--failed")
+        self.assertEqual([part["part"] for part in whole["parts"]], ["shard 2/3"])
+        why = self.node.run("why", "odd").stdout
+        self.assertRegex(why, r"(?s)^failed: 1 of 3 .*\nshard 1/3 +ok .*\nshard 2/3 +failed .*\nshard 3/3 +ok ")
+
+    def check_two_nodes(self):
+        pair = self.mark("pair")
+        self.node.add("pair", "--every", "1s", "--count", "3", "--busy", "queue", "--spread", "2", "--shell", pair.line)
+        rows = fleet.wait_until(lambda: self.node.ended("pair", "ok")[1:], 30, "it ran twice")
+        for row in rows:
+            started = {node for _, run, node, _ in pair.starts() if run in [part["run"] for part in row["parts"]]}
+            self.assertEqual((len(row["parts"]), len(started)), (2, 2), row)
+
+    def check_killed_node(self):
+        mark, gate = self.mark("slow"), self.fleet.path("gate")
+        self.node.add("slow", *LATER, "--shards", "3", "--shell", f"{mark.line}; until test -e {gate}; do sleep 0.1; done")
+        owner = self.owner_of("slow")
+        owner.run("run", "slow")
+        fleet.wait_until(lambda: len(mark.starts()) == 3, 30, "all shards run")
+        self.assertIsNone(owner.runs("slow")[0]["outcome"])
+        victim = self.fleet.node(next(node for _, _, node, _ in mark.starts() if node != owner.name))
+        victim.kill()
+        os.mkdir(gate)
+        whole = fleet.wait_until(lambda: [row for row in owner.runs("slow", status=None) if row["outcome"]], 60, "it ends")[0]
+        self.assertEqual(whole["outcome"], "ok", whole)
+        self.assertNotIn(victim.name, [part["node"] for part in whole["parts"]])
+        said = owner.run("run", "odd", "--on", victim.name, status=fleet.FAILED).stderr
+        self.assertIn("it is not alive", said)
+
+
+if __name__ == "__main__":
+    story.main()

@@ -1,0 +1,62 @@
+# test_rolling.py - node after node: in order and with waits, stopped by a failure, resumed, and past its owner's death.
+import os
+
+import fleet
+import history
+import story
+import trio
+
+LATER = ("--at", "in 5h")
+
+
+class Rolling(trio.Story):
+    def test_rollouts(self):
+        self.node = self.nodes[0]
+        self.check_order_and_wait()
+        self.check_stop_and_resume()
+        self.check_owner_killed()
+
+    def check_order_and_wait(self):
+        self.node.add("roll", *LATER, "--rolling", "2", "--canary", "1", "--rolling-wait", "500ms", "--", "true")
+        canary, *batch = self.node.ask("run", "roll", "--wait")["parts"]
+        self.assertEqual(sorted(part["node"] for part in (canary, *batch)), list(trio.NAMES))
+        for part in batch:
+            self.assertGreaterEqual(history.ms_of(part["started"]) - history.ms_of(canary["ended"]), 500)
+
+    def whole(self, node, job, outcome):
+        return fleet.wait_until(lambda: [row for row in node.runs(job, status=None) if row["outcome"] == outcome], 60,
+                                f"{job} is {outcome}")[0]
+
+    def check_stop_and_resume(self):
+        mark, mended = self.mark("stops"), self.fleet.path("mended")
+        self.node.add("stops", *LATER, "--rolling", "1", "--shell",
+                      f"{mark.line}; test -e {mended} || test $(wc -l < {mark.path}) = 1")
+        end = self.node.ask("run", "stops", "--wait", status=fleet.FAILED)
+        self.assertIn("katydid resume stops", end["reason"])
+        self.assertEqual([part["outcome"] for part in end["parts"]], ["ok", "failed"])
+        os.mkdir(mended)
+        self.assertEqual(len(mark.starts()), 2)
+        self.nodes[1].run("resume", "stops")
+        self.assertEqual([part["attempt"] for part in self.whole(self.node, "stops", "ok")["parts"]], [1, 2, 1])
+        first, second, again, third = [node for _, _, node, _ in mark.starts()]
+        self.assertEqual((second, sorted((first, second, third))), (again, list(trio.NAMES)))
+
+    def check_owner_killed(self):
+        """The first node that is not the owner holds the rollout up until that is dead."""
+        mark, gate = self.mark("goes"), self.fleet.path("gate")
+        self.node.add("goes", *LATER, "--rolling", "1", "--max-failures", "50%", "--shell",
+                      f"{mark.line}; until test -e {gate} -o -e {gate}-$KATYDID_NODE; do sleep 0.1; done")
+        owner = self.owner_of("goes")
+        os.mkdir(f"{gate}-{owner.name}")
+        owner.run("run", "goes")
+        fleet.wait_until(lambda: [node for _, _, node, _ in mark.starts() if node != owner.name], 30, "it is under way")
+        owner.kill()
+        os.mkdir(gate)
+        others = self.others(owner)
+        self.whole(others[0], "goes", "ok")
+        self.assertEqual(sorted(node for _, _, node, _ in mark.starts() if node != owner.name),
+                         [node.name for node in others])
+
+
+if __name__ == "__main__":
+    story.main()
