@@ -60,6 +60,7 @@ class Parts(trio.Story):
         for row in rows:
             started = {node for _, run, node, _ in pair.starts() if run in [part["run"] for part in row["parts"]]}
             self.assertEqual((len(row["parts"]), len(started)), (2, 2), row)
+        self.assertIn("on 2 nodes", self.node.run("run", "pair", "--on", "bert", status=fleet.FAILED).stderr)
 
     def check_killed_node(self):
         mark, gate = self.mark("slow"), self.fleet.path("gate")

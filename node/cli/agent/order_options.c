@@ -81,6 +81,9 @@ static int check_node(const struct session *session, const struct directory_node
     if (!labels_cover(&node->labels, &definition->where))
         return print_failure("--on %s: it lacks labels that %s asks for; `katydid show %s` names them",
                              node->name, job, job);
+    if (definition->parts.kind == PARTS_NODES)
+        return print_failure("--on %s: %s is ok only when it has run on %u nodes; leave out --on", node->name,
+                             job, (unsigned)definition->parts.count);
     if (!scope_has_node(&by->grants[by->grant_count - 1].scope, &node->labels))
         return print_failure("--on %s: operator %s may only use machines with the labels of its scope",
                              node->name, by->name);
