@@ -30,7 +30,7 @@ class Parts(trio.Story):
         self.wait_equal_tables()
         end = node.ask("run", "cut", "--wait")
         self.assertEqual([(part["shard"], part["outcome"]) for part in end["parts"]], [(n, "ok") for n in range(5)])
-        self.assertGreater(len({part["node"] for part in end["parts"]}), 1)
+        self.assertGreater(len({part["node"] for part in end["parts"]}), 1, end)
         for name in ("cut", end["run"][:8]):
             self.assertEqual(self.nodes[1].run("logs", name).stdout, "".join(f"{n} of 5\n" for n in range(5)))
         (whole,) = self.nodes[2].ask("runs", "cut", "--limit", "1")["items"]
@@ -47,7 +47,7 @@ class Parts(trio.Story):
                       "--shell", "test $KATYDID_SHARD != 1")
         end = self.node.ask("run", "odd", "--wait", status=fleet.FAILED)
         self.assertIn("1 of 3", end["reason"])
-        self.assertEqual([part["outcome"] for part in end["parts"]], ["ok", "failed", "ok"])
+        self.assertEqual([(part["outcome"], part["attempt"]) for part in end["parts"]], [("ok", 1), ("failed", 2), ("ok", 1)])
         (whole,) = self.node.runs(None, "--failed")
         self.assertEqual([part["part"] for part in whole["parts"]], ["shard 2/3"])
         why = self.node.run("why", "odd").stdout
@@ -55,12 +55,13 @@ class Parts(trio.Story):
 
     def check_two_nodes(self):
         pair = self.mark("pair")
-        self.node.add("pair", "--every", "1s", "--count", "3", "--busy", "queue", "--spread", "2", "--shell", pair.line)
+        self.node.add("pair", "--every", "1s", "--spread", "2", "--shell", pair.line)
         rows = fleet.wait_until(lambda: self.node.ended("pair", "ok")[1:], 30, "it ran twice")
         for row in rows:
             started = {node for _, run, node, _ in pair.starts() if run in [part["run"] for part in row["parts"]]}
             self.assertEqual((len(row["parts"]), len(started)), (2, 2), row)
         self.assertIn("on 2 nodes", self.node.run("run", "pair", "--on", "bert", status=fleet.FAILED).stderr)
+        self.node.run("rm", "pair")
 
     def check_killed_node(self):
         mark, gate = self.mark("slow"), self.fleet.path("gate")

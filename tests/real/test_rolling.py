@@ -42,20 +42,17 @@ class Rolling(trio.Story):
         self.assertEqual((second, sorted((first, second, third))), (again, list(trio.NAMES)))
 
     def check_owner_killed(self):
-        """The first node that is not the owner holds the rollout up until that is dead."""
+        """Nodes go by their names: the owner has had its turn, and the second holds the rollout up."""
         mark, gate = self.mark("goes"), self.fleet.path("gate")
-        self.node.add("goes", *LATER, "--rolling", "1", "--max-failures", "50%", "--shell",
-                      f"{mark.line}; until test -e {gate} -o -e {gate}-$KATYDID_NODE; do sleep 0.1; done")
-        owner = self.owner_of("goes")
-        os.mkdir(f"{gate}-{owner.name}")
-        owner.run("run", "goes")
-        fleet.wait_until(lambda: [node for _, _, node, _ in mark.starts() if node != owner.name], 30, "it is under way")
+        owner, second, _ = self.nodes
+        job = self.add_owned_by(owner, "goes", *LATER, "--rolling", "1", "--shell",
+                                f"{mark.line}; until test $KATYDID_NODE = {owner.name} -o -e {gate}; do sleep 0.1; done")
+        owner.run("run", job)
+        fleet.wait_until(lambda: len(mark.starts()) == 2, 30, "it is under way")
         owner.kill()
         os.mkdir(gate)
-        others = self.others(owner)
-        self.whole(others[0], "goes", "ok")
-        self.assertEqual(sorted(node for _, _, node, _ in mark.starts() if node != owner.name),
-                         [node.name for node in others])
+        self.whole(second, job, "ok")
+        self.assertEqual([node for _, _, node, _ in mark.starts()], list(trio.NAMES))
 
 
 if __name__ == "__main__":

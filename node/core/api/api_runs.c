@@ -139,7 +139,7 @@ static void tell_whole(const struct history_due *whole, const struct history_run
         return;
     row->status = LEDGER_OPEN;
     row->ended_ms = 0;
-    row->reason = "its parts are under way";
+    row->reason = "under way";
 }
 
 struct control_run api_run_row(struct api *api, const struct history_due *due,
