@@ -1,6 +1,7 @@
 // test_store_parts.c - a due time with parts is one due time, for limits and for what is kept.
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stddef.h>
 
 #include <cmocka.h>
 
