@@ -19,8 +19,8 @@
 #include "proto/ids.h"
 #include "proto/ledger.h"
 #include "proto/limits.h"
-#include "proto/parts.h"
 #include "proto/member.h"
+#include "proto/parts.h"
 
 enum {
     FRAME_MALFORMED = 1,
@@ -90,11 +90,11 @@ enum {
 #define FRAME_ZONE_VERSION "+VERSION"
 
 struct frame_start {
-    struct hash definition; // record id
-    uint16_t trigger;       // index in the definition, or FRAME_TRIGGER_ORDER
-    bool targeted;          // the occurrence's target is this node; else any node, or
+    struct hash definition;  // record id
+    uint16_t trigger;        // index in the definition, or FRAME_TRIGGER_ORDER
+    bool targeted;           // the occurrence's target is this node; else any node, or
     struct parts_place part; // this part of it, where its number is not 0
-    int64_t due_ms;         // nominal; 0 for an order
+    int64_t due_ms;          // nominal; 0 for an order
     enum frame_cause cause;
     struct hash cause_record;   // of the order or event, or the hash of what happened; zero else
     struct frame_member member; // of a change of members: what cause_record is the hash of

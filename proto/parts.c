@@ -29,8 +29,9 @@ struct node_id parts_target(struct parts_place place)
 struct parts_place parts_place_of(const struct node_id *target)
 {
     static const struct node_id zero;
-    const struct parts_place place = {.number = (uint16_t)(target->b[NUMBER_AT] << 8 | target->b[NUMBER_AT + 1]),
-                                      .count = (uint16_t)(target->b[COUNT_AT] << 8 | target->b[COUNT_AT + 1])};
+    const struct parts_place place = {
+        .number = (uint16_t)(target->b[NUMBER_AT] << 8 | target->b[NUMBER_AT + 1]),
+        .count = (uint16_t)(target->b[COUNT_AT] << 8 | target->b[COUNT_AT + 1])};
     bool is_one = memcmp(target, &zero, COUNT_AT) == 0 && place.number && place.number <= place.count &&
                   place.count <= PARTS_COUNT_MAX;
     return is_one ? place : (struct parts_place){0};

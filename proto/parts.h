@@ -1,8 +1,9 @@
 // parts.h - a due time that is carried out in several runs: on N nodes, in K shards, or rolling over all.
 //
-// Such a job has one owner, like any other, and each due time one occurrence for any node: the whole. No command
-// runs for that. Each part is an occurrence of its own, with attempts, results and a log of its own, and differs
-// from the whole in its target alone: the node where the job rolls, else a number dressed as a node id.
+// Such a job has one owner, like any other, and each due time one occurrence for any node: the whole. No
+// command runs for that. Each part is an occurrence of its own, with attempts, results and a log of its own,
+// and differs from the whole in its target alone: the node where the job rolls, else a number dressed as a
+// node id.
 #ifndef PROTO_PARTS_H
 #define PROTO_PARTS_H
 
@@ -34,7 +35,7 @@ struct parts_place {
 };
 
 bool parts_are_valid(const struct parts *parts);
-struct node_id parts_target(struct parts_place place);       // zero for number 0
+struct node_id parts_target(struct parts_place place);           // zero for number 0
 struct parts_place parts_place_of(const struct node_id *target); // number 0: any node, or a real one
 
 #endif

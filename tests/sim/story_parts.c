@@ -133,7 +133,7 @@ static void n_nodes_are_so_many_or_it_says_that_they_were_not(void **state)
     story_until(sim, "2026-09-22 10:02:10");
     assert_int_equal(starts_on(sim, 0), 2);
     assert_int_equal(starts_on(sim, 1), 2);
-    assert_whole(sim, LEDGER_MISSED, "1 of 3 nodes did not run");
+    assert_whole(sim, LEDGER_MISSED, "1 of 3 nodes did not finish");
     story_end(sim);
 }
 
@@ -144,7 +144,7 @@ static void a_cancel_ends_all_parts(void **state)
     story_until(sim, "2026-09-22 10:01:10");
     story_cancel(sim->nodes[0], "work");
     sim_run(sim, SECONDS(10));
-    assert_whole(sim, LEDGER_CANCELLED, "5 of 5 shards did not run; cancelled");
+    assert_whole(sim, LEDGER_CANCELLED, "5 of 5 shards did not finish; cancelled");
     story_end(sim);
 }
 
@@ -233,7 +233,7 @@ static void a_failed_canary_stops_it_until_it_is_resumed_under_another_owner(voi
     story_until(sim, "2026-09-22 10:30:00");
     assert_int_equal(story_starts(sim, "work"), 1);
     assert_whole(sim, LEDGER_FAILED,
-                 "1 of 5 nodes failed, 4 did not run; stopped: `katydid resume work` goes on");
+                 "1 of 5 nodes failed, 4 did not finish; stopped: `katydid resume work` goes on");
     struct sim_node *owner = story_owner(sim, "work");
     sim_node_power_cut(owner);
     sim_run(sim, MINUTES(1));
@@ -291,7 +291,7 @@ static void who_is_away_comes_last_and_is_no_canary(void **state)
     assert_int_equal(starts_on(sim, 1), 1);
     story_until(sim, "2026-09-22 10:03:00");
     assert_int_equal(starts_on(sim, 2), 1);
-    assert_whole(sim, LEDGER_MISSED, "1 of 3 nodes did not run");
+    assert_whole(sim, LEDGER_MISSED, "1 of 3 nodes did not finish");
     story_end(sim);
 }
 
@@ -307,7 +307,7 @@ static void a_pause_holds_it_and_a_cancel_ends_it(void **state)
     sim_run(sim, SECONDS(10));
     story_cancel(sim->nodes[0], "work");
     sim_run(sim, MINUTES(5));
-    assert_whole(sim, LEDGER_CANCELLED, "2 of 5 nodes did not run; cancelled");
+    assert_whole(sim, LEDGER_CANCELLED, "2 of 5 nodes did not finish; cancelled");
     story_end(sim);
 }
 

@@ -158,7 +158,7 @@ static void claim_parts(struct whole *whole, size_t count)
 
 enum { WHOLE_TEXT_ROOM = 320 };
 
-// "2 of 8 shards failed, 1 did not run", and `note`.
+// "2 of 8 shards failed, 1 did not finish", and `note`.
 static void tell_counts(const struct whole *whole, const char *note, char out[WHOLE_TEXT_ROOM])
 {
     const struct rollout *rollout = &whole->rollout;
@@ -166,14 +166,14 @@ static void tell_counts(const struct whole *whole, const char *note, char out[WH
     uint32_t unrun_count = whole->count - rollout->ok_count - rollout->failed_count;
     char more[40] = "";
     if (rollout->failed_count && unrun_count)
-        snprintf(more, sizeof more, ", %u did not run", unrun_count);
+        snprintf(more, sizeof more, ", %u did not finish", unrun_count);
     snprintf(out, WHOLE_TEXT_ROOM, "%u of %u %s %s%s%s%s",
              rollout->failed_count ? rollout->failed_count
              : unrun_count         ? unrun_count
                                    : rollout->ok_count,
              whole->count, noun,
              rollout->failed_count ? "failed"
-             : unrun_count         ? "did not run"
+             : unrun_count         ? "did not finish"
                                    : "ok",
              more, note[0] ? "; " : "", note);
 }
