@@ -248,6 +248,10 @@ static const struct codec_field TURN_FIELDS[] = {
     CODEC_ANY(15, struct control_turn, is_guess),
     CODEC_JOB_TEXT(16, struct control_turn, behind),
     CODEC_NUMBER(17, struct control_turn, behind_priority, 0, 100),
+    CODEC_NAME_OR_EMPTY(30, struct control_turn, group),
+    CODEC_ANY(31, struct control_turn, group_limit),
+    CODEC_ANY(32, struct control_turn, group_held),
+    CODEC_NAME_OR_EMPTY(33, struct control_turn, group_awaited),
 };
 
 #define PART(member, rows, type, reader, writer)                                                             \

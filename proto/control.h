@@ -232,6 +232,9 @@ struct control_turn { // a run in the queue of a node
     bool is_guess;            // the prediction rests on a length that nobody knows
     const char *behind;       // the job whose run makes room for it; "": none, or too far ahead
     uint32_t behind_priority;
+    char group[NAME_ROOM]; // it waits for a permit of this one, and `behind` holds one; "": it does not
+    uint32_t group_limit, group_held;
+    char group_awaited[NAME_ROOM]; // nothing is granted until this node has answered; "": none
 };
 
 enum control_reply_kind {

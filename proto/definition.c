@@ -169,6 +169,8 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, (definition->argument_count > 0) != (definition->shell != NULL));
     codec_check(codec, definition->argument_count == 0 || *definition->argv[0]);
     codec_check(codec, !definition->event_input || !definition->standard_input);
+    codec_check(codec, !definition->group.name[0] == !definition->group.limit);
+    codec_check(codec, definition->group.name[0] || !definition->group.per[0]);
     codec_check(codec, !definition->retry_is_linear || !definition->retry_growth_milli);
     codec_check(codec, parts_are_valid(&definition->parts));
     codec_check(codec, !definition->parts.kind || definition->spread == DEFINITION_SPREAD_ONE);
@@ -230,6 +232,9 @@ static const struct codec_field FIELDS[] = {
     CODEC_ANY(58, struct definition, retry_growth_milli),
     CODEC_SPAN(59, struct definition, keep_ms),
     CODEC_ANY(60, struct definition, keep_runs),
+    CODEC_NAME_OR_EMPTY(110, struct definition, group.name),
+    CODEC_NUMBER(111, struct definition, group.limit, 0, LIMIT_GROUP_COUNT_MAX),
+    CODEC_NAME_OR_EMPTY(112, struct definition, group.per),
     RESOURCES_ROW(65, struct definition, demand),
     CODEC_ANY(80, struct definition, retry_is_linear),
     CODEC_SPAN(81, struct definition, retry_jitter_ms),
@@ -261,7 +266,7 @@ static const char *const NEEDS[] = {"limits", "placement"}; // a build that has 
 
 void definition_note_needs(struct definition *definition)
 {
-    bool needs_placement = definition->parts.kind || definition->retry_on;
+    bool needs_placement = definition->parts.kind || definition->retry_on || definition->group.limit;
     bool needs_limits = definition->when.count || definition->demand.count || definition->max_parallel ||
                         definition->memory_limit_bytes || definition->cpu_limit_milli ||
                         definition->process_limit || definition->total_limit_ms || definition->pause_after ||

@@ -100,6 +100,12 @@ struct definition_blackout {
     uint64_t length_ms;
 };
 
+struct definition_group { // a limit that jobs of one namespace share (node/core/group/groups.h)
+    char name[NAME_ROOM]; // "": the job is in none, and the rest says nothing
+    uint32_t limit;       // runs at a time, 1 to LIMIT_GROUP_COUNT_MAX
+    char per[NAME_ROOM];  // a label: so many for each of its values; "": in the whole fleet
+};
+
 #define DEFINITION_SPAN_MEMBER(member)               uint64_t member;
 #define DEFINITION_SIZE_MEMBER(member)               uint64_t member;
 #define DEFINITION_COUNT_MEMBER(member)              uint32_t member;
@@ -151,6 +157,7 @@ struct definition {
     struct conditions when;
     struct labels where;
     struct resources demand;
+    struct definition_group group;
     enum definition_spread spread;
     struct parts parts; // with any, `spread` is DEFINITION_SPREAD_ONE: the job has one owner
     enum definition_guarantee guarantee;

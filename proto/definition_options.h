@@ -118,6 +118,9 @@ enum definition_preemptible {
           {"allow", DEFINITION_BUSY_ALLOW})                                                                  \
     FIELD(67, COUNT, max_parallel, LIMIT_PARALLEL_COUNT_MAX, "max_parallel", HOW, "max-parallel", "N",       \
           "so many runs of it may go on at once before it is busy (default 1)", NO_WORDS)                    \
+    OPTION("group", "NAME", false, "the jobs of a group run one after the other, on whichever nodes")        \
+    OPTION("group-limit", "N", false, "with --group: so many at a time (default 1)")                         \
+    OPTION("group-per", "LABEL", false, "with --group: so many for each value of this label, like site")     \
     FIELD(62, LEVEL, priority, 100, "priority", HOW, "priority", "0-100",                                    \
           "the higher goes first where runs wait for their turn (default 50)", NO_WORDS)                     \
     FIELD(63, SPAN, length_ms, LIMIT_PERIOD_MS_MAX, "length", HOW, "length", "DUR",                          \

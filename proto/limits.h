@@ -72,6 +72,8 @@ enum {
     LIMIT_RUNNING_COUNT_MAX = 1024,
     LIMIT_OPEN_COUNT_MAX = 8 * LIMIT_RUNNING_COUNT_MAX, // runs that go on, and ends that are not durable yet
     LIMIT_PARALLEL_COUNT_MAX = 64,                      // runs of one job on one node
+    LIMIT_GROUP_COUNT_MAX = 10000,                      // runs that a group may allow at a time
+    LIMIT_PERMIT_COUNT_MAX = 256,                       // of one group that one node holds or asks for
     LIMIT_ATTEMPT_MAX = 64,
     LIMIT_RETRY_COUNT_MAX = LIMIT_ATTEMPT_MAX - 3, // beside the first attempt and two reruns
 

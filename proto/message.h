@@ -34,6 +34,8 @@ enum message_type {
     MESSAGE_TWIN,        // between two processes with one key: u8 1 question, 0 answer | own alive envelope
     MESSAGE_MEMBERS, // who is there, each: u16 size | u16 ms since it was heard, or 0xffff | alive envelope
     MESSAGE_TELL,    // between the owner of a job and the executor of one attempt at it
+    MESSAGE_PERMITS = 22, // all that I hold and want of a group (proto/permit_list.h)
+    MESSAGE_PERMITTED,    // what the owner of the group says to that
 };
 
 enum {

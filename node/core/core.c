@@ -89,6 +89,8 @@ static void connect(struct core *core)
     core->takeovers.schedule = core->intake.schedule = &core->schedule;
     core->intake.takeovers = &core->takeovers;
     core->api.intake = &core->intake;
+    groups_init(&core->groups, &core->net, &core->jobs);
+    core->schedule.permits = &core->groups.permits;
 }
 
 struct core *core_new(void)
@@ -125,6 +127,7 @@ void core_free(struct core *core)
     ends_deinit(&core->causes.ends);
     owners_deinit(&core->jobs.owners);
     jobs_deinit(&core->jobs);
+    groups_deinit(&core->groups);
     past_deinit(&core->intake.past);
     ledger_writer_deinit(&core->ledger.writer);
     zones_deinit(&core->self.zones);
@@ -530,6 +533,7 @@ static void slept(struct core *core, uint64_t gap_ms)
     story_add(&core->self, NULL, NULL, "was stopped or asleep for %llu ms; takes its jobs anew",
               (unsigned long long)gap_ms);
     takeover_drop_all(&core->takeovers);
+    groups_forget(&core->groups);
     if (gap_ms > CORE_SUSPEND_MS)
         peers_renew(&core->net);
     core->fleet.returned_ms = core->self.now_ms;
@@ -563,6 +567,7 @@ static void tick(struct core *core)
         keep_jobs(core);
     else if (core->self.table.pruning)
         prune(core);
+    groups_tick(&core->groups);
     dispatch_run(&core->schedule);
 }
 
@@ -609,6 +614,7 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);
     *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(core->housekeeping_ms, runs_deadline_ms(&core->runs)));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.look_ms, core->self.now_ms));
+    *ret_now_ms = MIN_OF(*ret_now_ms, groups_deadline_ms(&core->groups));
     *ret_now_ms = MIN_OF(*ret_now_ms, causes_deadline_ms(&core->causes));
     *ret_now_ms = MIN_OF(*ret_now_ms, coalesce_deadline_ms(&core->runs));
     for (size_t i = 0; i < core->answers.count; i++)

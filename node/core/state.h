@@ -7,6 +7,7 @@
 #include "node/core/api/api.h"
 #include "node/core/cause/causes.h"
 #include "node/core/client/answer.h"
+#include "node/core/group/groups.h"
 #include "node/core/intake/intake.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
@@ -22,6 +23,7 @@ struct core {
     struct fleet fleet;
     struct net net;
     struct jobs jobs;
+    struct groups groups;
     struct ledger ledger;
     struct answers answers;
     struct causes causes;

@@ -13,8 +13,8 @@ import tree
 
 # Each folder may know itself, those before it, and the files that lie beside them.
 ORDER = {
-    "node/core/": ("calendar queue ledger self membership transport job replication client cause run schedule "
-                   "trigger ownership intake api inbox").split(),
+    "node/core/": ("calendar queue ledger self membership transport job group replication client cause run "
+                   "schedule trigger ownership intake api inbox").split(),
     "node/cli/": "output job agent commands".split(),
     "node/io/runner/": "disk sandbox trust exec authorize".split(),
 }

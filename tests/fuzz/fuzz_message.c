@@ -1,9 +1,22 @@
 // fuzz_message.c - messages between nodes, each decoder with the same bytes.
 #include "proto/message.h"
+#include "proto/permit_list.h"
 
 #include <string.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_permits(struct bytes input)
+{
+    struct permit_list list;
+    struct buffer again = {0};
+    if (permit_list_decode(input, &list))
+        return;
+    permit_list_encode(&list, &again);
+    assert(list.count <= LIMIT_PERMIT_COUNT_MAX && again.size == input.size);
+    buffer_deinit(&again);
+    permit_list_deinit(&list);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -48,6 +61,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         size_t written = message_taken_encode(taken.jobs, taken.count, &again);
         assert(written < taken.count || bytes_equal(buffer_view(&again), input));
     }
+    try_permits(input);
     buffer_deinit(&again);
     arena_deinit(&arena);
     return 0;

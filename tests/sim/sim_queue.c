@@ -74,7 +74,7 @@ void sim_queue_stepped(struct sim_node *node)
     bool is_idle = !queue->running_count && queue->waiting_count + queue->frozen_count &&
                    queue->look_ms > core->self.now_ms && core->self.slots;
     if (!sim_rule(node->sim, SIM_RULE_QUEUED,
-                  queued == queue->waiting_count &&
+                  queued == queue->waiting_count + queue->shut_out.count &&
                       core->runs.count == queue->running_count + queue->frozen_count && !is_idle))
         sim_fail(node->sim, "the queue of %s has %zu waiting of %zu, %zu running and %zu frozen of %zu",
                  node->identity->name, queue->waiting_count, queued, queue->running_count,

@@ -65,13 +65,15 @@ static void connect(struct support_room *room)
                                .ledger = &room->ledger,
                                .answers = &room->answers,
                                .causes = &room->causes};
+    room->permits = (struct permits){.jobs = &room->jobs};
     room->schedule = (struct schedule){.self = self,
                                        .fleet = &room->fleet,
                                        .jobs = &room->jobs,
                                        .ledger = &room->ledger,
                                        .answers = &room->answers,
                                        .causes = &room->causes,
-                                       .runs = &room->runs};
+                                       .runs = &room->runs,
+                                       .permits = &room->permits};
     connect_upper(room);
 }
 
@@ -160,6 +162,7 @@ void support_room_deinit(struct support_room *room)
     coalesce_deinit(&room->runs.held);
     runs_deinit(&room->runs);
     strays_deinit(&room->schedule.strays);
+    permits_deinit(&room->permits);
     answers_deinit(&room->answers);
     ends_deinit(&room->causes.ends);
     comings_deinit(&room->causes.comings);

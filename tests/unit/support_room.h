@@ -9,6 +9,7 @@
 #include "node/core/api/api.h"
 #include "node/core/cause/causes.h"
 #include "node/core/client/answer.h"
+#include "node/core/group/permits.h"
 #include "node/core/intake/intake.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
@@ -30,6 +31,7 @@ struct support_room {
     struct answers answers;
     struct causes causes;
     struct runs runs;
+    struct permits permits;
     struct schedule schedule;
     struct takeovers takeovers;
     struct intake intake;

@@ -358,6 +358,8 @@ static int read_files(const struct command_line *line, struct job_set *set)
     int status = COMMAND_DONE;
     for (size_t i = 0; i < line->argument_count && status == COMMAND_DONE; i++)
         status = job_set_add_file(set, line->arguments[i], &context);
+    if (status == COMMAND_DONE)
+        job_set_warn_of_groups(set);
     return status;
 }
 

@@ -323,6 +323,8 @@ int commands_check(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = refuse_circles(&set);
     if (status == COMMAND_DONE)
+        job_set_warn_of_groups(&set);
+    if (status == COMMAND_DONE)
         check_all(&set, most, command_line_has(line, "json"));
     job_set_deinit(&set);
     return status;

@@ -49,6 +49,7 @@ static const struct group GROUPS[] = {
       {"rolling-wait", "wait"},
       {"max-failures", "max_failures"}}},
     {"every", {{"every", "period"}, {"every-from", "from"}}},
+    {"group", {{"group", "name"}, {"group-limit", "limit"}, {"group-per", "per"}}},
     {"retry",
      {{"retry", "times"}, {"retry-delay", "delay"}, {"retry-growth", "growth"}, {"retry-jitter", "jitter"}}},
 };

@@ -279,6 +279,24 @@ static bool read_retry(struct job_reading *reading, const struct job_file_node *
            (!growth || read_growth(reading, growth));
 }
 
+// `backups`, or {name: backups, limit: 2, per: site}.
+static bool read_group(struct job_reading *reading, const struct job_file_node *node)
+{
+    static const char *const KEYS[] = {"name", "limit", "per"};
+    const struct job_file_node *name = job_reading_main(reading, node, KEYS, COUNT_OF(KEYS)),
+                               *limit = job_file_find(node, "limit"), *per = job_file_find(node, "per");
+    struct definition_group *group = &reading->definition->group;
+    uint64_t count = 1;
+    if (!name || !job_value_name(&reading->value, name, group->name) ||
+        (per && !job_value_name(&reading->value, per, group->per)) ||
+        (limit && !job_value_number(&reading->value, limit, LIMIT_GROUP_COUNT_MAX, &count)))
+        return false;
+    group->limit = (uint32_t)count;
+    return count || job_reading_refuse(reading, limit,
+                                       "`0`: no job of the group would ever run; allow 1 or more at a time, "
+                                       "or pause the jobs");
+}
+
 static bool read_keep(struct job_reading *reading, const struct job_file_node *node)
 {
     static const char *const KEYS[] = {"for", "runs"};
@@ -327,6 +345,7 @@ static const struct {
     {"spread", .read = job_spread_read},
     {"rolling", .read = job_spread_read_rolling},
     {"demand", .read = read_demand},
+    {"group", .read = read_group},
     {"retry", .read = read_retry},
     {"keep", .read = read_keep},
 };

@@ -188,3 +188,47 @@ int job_set_add_file(struct job_set *set, const char *path, const struct job_sch
     buffer_deinit(&text);
     return status;
 }
+
+static int compare_group_names(const struct definition *a, const struct definition *b)
+{
+    int order = strcmp(a->namespace_name, b->namespace_name);
+    return order ? order : strcmp(a->group.name, b->group.name);
+}
+
+static int compare_grouped(const void *left, const void *right)
+{
+    const struct definition *a = *(const struct definition *const *)left,
+                            *b = *(const struct definition *const *)right;
+    int order = compare_group_names(a, b);
+    return order ? order : strcmp(a->name, b->name);
+}
+
+// False: they agree.
+static bool warn_of_pair(const struct definition *a, const struct definition *b)
+{
+    if (strcmp(a->group.per, b->group.per) != 0)
+        print_notice(
+            "group %s: %s and %s differ in `per`, so they do not count each other; give both the same",
+            a->group.name, a->name, b->name);
+    else if (a->group.limit != b->group.limit)
+        print_notice("group %s: %s allows %u at a time and %s %u; the lower holds while its job runs",
+                     a->group.name, a->name, (unsigned)a->group.limit, b->name, (unsigned)b->group.limit);
+    else
+        return false;
+    return true;
+}
+
+void job_set_warn_of_groups(const struct job_set *set)
+{
+    const struct definition **jobs = base_alloc(set->job_count + 1, sizeof *jobs), *told = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < set->job_count; i++)
+        if (set->jobs[i].definition.group.limit)
+            jobs[count++] = &set->jobs[i].definition;
+    qsort(jobs, count, sizeof *jobs, compare_grouped);
+    for (size_t i = 1; i < count; i++)
+        if (compare_group_names(jobs[i - 1], jobs[i]) == 0 && (!told || compare_group_names(told, jobs[i])) &&
+            warn_of_pair(jobs[i - 1], jobs[i]))
+            told = jobs[i];
+    free(jobs);
+}

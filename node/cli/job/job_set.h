@@ -24,6 +24,9 @@ int job_set_add_file(struct job_set *set, const char *path,
 bool job_set_has_namespace(const struct job_set *set, const char *namespace_name);
 bool job_set_has_job(const struct job_set *set, const char *namespace_name, const char *name);
 
+// Says on stderr, once for a group, where its jobs give it different limits.
+void job_set_warn_of_groups(const struct job_set *set);
+
 // Reads a whole file of at most LIMIT_JOB_FILE_SIZE_MAX bytes. A command_status, said on stderr.
 int job_set_read_text(const char *path, struct buffer *ret_text) WARN_UNUSED;
 

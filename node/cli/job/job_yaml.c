@@ -280,6 +280,21 @@ static void add_retry(struct buffer *out, const struct definition *definition)
     buffer_add_text(out, "}\n");
 }
 
+static void add_group(struct buffer *out, const struct definition_group *group)
+{
+    size_t shown = 0;
+    if (group->limit <= 1 && !group->per[0]) {
+        yaml_writer_text(out, "group", group->name);
+        return;
+    }
+    yaml_writer_key(out, "group");
+    yaml_writer_text_entry(out, &shown, "name", group->name);
+    yaml_writer_entry(out, &shown, "limit");
+    print_append(out, "%u", (unsigned)group->limit);
+    yaml_writer_text_entry(out, &shown, "per", group->per);
+    buffer_add_text(out, "}\n");
+}
+
 static void add_keep(struct buffer *out, const struct definition *definition)
 {
     size_t shown = 0;
@@ -311,6 +326,7 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
     job_spread_print(out, definition);
     job_plain_print(out, definition, JOB_PLAIN_HOW);
     add_demand(out, &definition->demand);
+    add_group(out, &definition->group);
     add_retry(out, definition);
     add_keep(out, definition);
 }

@@ -38,8 +38,24 @@ static struct print_text describe_future(const struct control_turn *turn, int64_
     return turn->end_ms ? print_format("; to end %s", end.text) : (struct print_text){""};
 }
 
+static struct turn_sentence describe_group(const struct control_turn *turn)
+{
+    struct turn_sentence sentence;
+    struct print_text why = {""};
+    if (turn->group_awaited[0])
+        why = print_format(" (until %s has answered)", turn->group_awaited);
+    else if (turn->behind[0])
+        why = print_format(" (%u of %u held, %sby %s)", turn->group_held, turn->group_limit,
+                           turn->group_held > 1 ? "one " : "", name_short_job(turn->behind));
+    snprintf(sentence.text, sizeof sentence.text, "waiting for %s for group %s%s",
+             print_duration((int64_t)turn->waited_ms).text, turn->group, why.text);
+    return sentence;
+}
+
 struct turn_sentence turn_sentence(const struct control_turn *turn, int64_t now_ms)
 {
+    if (turn->group[0])
+        return describe_group(turn);
     struct turn_sentence sentence;
     bool is_frozen = turn->state == CONTROL_FROZEN, is_running = turn->state == CONTROL_RUNNING;
     bool is_behind = turn->behind[0] && !is_running;
@@ -91,6 +107,8 @@ struct print_text turn_end(const struct control_turn *turn, int64_t now_ms)
 
 struct print_text turn_behind(const struct control_turn *turn)
 {
+    if (turn->group[0])
+        return print_format("group %s", turn->group);
     if (!turn->behind[0] || turn->state == CONTROL_RUNNING)
         return (struct print_text){""};
     return print_format("%s (%u)", name_short_job(turn->behind), turn->behind_priority);
@@ -152,7 +170,9 @@ json_t *turn_document(const struct control_turn *turn)
     json_object_set_new(object, "behind",
                         turn->behind[0] ? document_text(name_short_job(turn->behind)) : json_null());
     json_object_set_new(object, "behind_priority",
-                        turn->behind[0] ? document_number(turn->behind_priority) : json_null());
+                        turn->behind[0] && !turn->group[0] ? document_number(turn->behind_priority)
+                                                           : json_null());
+    json_object_set_new(object, "group", turn->group[0] ? document_text(turn->group) : json_null());
     return object;
 }
 

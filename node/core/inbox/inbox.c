@@ -172,6 +172,9 @@ static bool hand_on(struct core *core, const struct node_id *from, uint8_t type,
         return sync_members(&core->net, from, body);
     case MESSAGE_TELL:
         return executor_hear(&core->takeovers, from, body);
+    case MESSAGE_PERMITS:
+    case MESSAGE_PERMITTED:
+        return groups_received(&core->groups, from, (enum message_type)type, body);
     case MESSAGE_TWIN:
         break;
     }

@@ -114,6 +114,10 @@ const struct queue_entry *queue_find_after(const struct queue *queue, const stru
 static void put_in(struct queue *queue, struct queue_entry *entry)
 {
     queue->look_ms = 0;
+    if (entry->is_shut_out) {
+        tree_add(&queue->shut_out, &entry->by_key, &entry->key);
+        return;
+    }
     if (entry->state == QUEUE_WAITING) {
         tree_add(&entry->lane->waiting, &entry->by_key, &entry->key);
         queue->waiting_count++;
@@ -133,6 +137,10 @@ static void take_out(struct queue *queue, struct queue_entry *entry)
 {
     size_t at = 0;
     queue->look_ms = 0;
+    if (entry->is_shut_out) {
+        (void)tree_remove(&queue->shut_out, &entry->key);
+        return;
+    }
     if (entry->state != QUEUE_WAITING)
         take(&queue->free, entry, HELD, -1);
     if (entry->state != QUEUE_RUNNING) {
@@ -185,6 +193,7 @@ void queue_init(struct queue *queue, const struct resources *capacity)
     *queue = (struct queue){.choice = discipline_default(),
                             .names = {[QUEUE_SLOTS] = RESOURCES_SLOTS, [QUEUE_CPU] = RESOURCES_CPU},
                             .look_ms = UINT64_MAX};
+    tree_init(&queue->shut_out, compare_entry);
     for (size_t i = 0; i < capacity->count; i++) {
         const char *name = capacity->items[i].name;
         if (strcmp(name, RESOURCES_SLOTS) != 0 && strcmp(name, RESOURCES_CPU) != 0)
@@ -207,6 +216,8 @@ void queue_deinit(struct queue *queue)
 {
     for (size_t i = 0; i < queue->running_count; i++)
         free(queue->running[i]);
+    for (void *entry; (entry = tree_take_any(&queue->shut_out));)
+        free(entry);
     for (size_t i = 0; i < queue->lane_count; i++) {
         for (void *entry; (entry = tree_take_any(&queue->lanes[i]->waiting)) ||
                           (entry = tree_take_any(&queue->lanes[i]->frozen));)
@@ -283,6 +294,7 @@ struct queue_entry *queue_add(struct queue *queue, const struct queue_wish *wish
 struct queue_entry *queue_add_like(struct queue *queue, const struct queue_entry *of)
 {
     struct queue_entry *entry = base_copy(of, sizeof *of);
+    entry->gate = NULL;
     entry->lane = lane_of(queue, &of->lane->demand);
     entry->lane->entry_count++;
     put_in(queue, entry);
@@ -296,6 +308,29 @@ void queue_adopt(struct queue *queue, struct queue_entry *entry, uint64_t ran_ms
     entry->ran_ms = ran_ms;
 }
 
+void queue_set_gate(struct queue *queue, struct queue_entry *entry, struct queue_gate *gate)
+{
+    assert(!entry->gate);
+    *gate = (struct queue_gate){.entry = entry};
+    entry->gate = gate;
+    if (entry->state != QUEUE_WAITING)
+        return;
+    take_out(queue, entry);
+    entry->is_shut_out = true;
+    put_in(queue, entry);
+}
+
+void queue_open_gate(struct queue *queue, struct queue_entry *entry, uint64_t now_ms)
+{
+    assert(entry->is_shut_out);
+    take_out(queue, entry);
+    entry->is_shut_out = false;
+    entry->ready_ms = now_ms;
+    queue->ticket++;
+    entry->key.rank = rank_of(queue, entry, now_ms); // the discipline may be another by now
+    put_in(queue, entry);
+}
+
 void queue_hurry(struct queue *queue, struct queue_entry *entry)
 {
     assert(entry->state == QUEUE_FROZEN);
@@ -307,6 +342,10 @@ void queue_hurry(struct queue *queue, struct queue_entry *entry)
 
 void queue_remove(struct queue *queue, struct queue_entry *entry)
 {
+    if (entry->gate) {
+        *entry->gate = (struct queue_gate){.next_left = queue->left};
+        queue->left = entry->gate;
+    }
     take_out(queue, entry);
     leave_lane(queue, entry->lane);
     free(entry);

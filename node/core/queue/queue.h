@@ -48,7 +48,9 @@ struct queue {
     size_t lane_count, lane_capacity;
     struct queue_entry **running; // owned; as they last got their turn
     size_t running_count, running_capacity;
-    size_t waiting_count, frozen_count;
+    size_t waiting_count, frozen_count; // in line
+    struct tree shut_out;               // owned: entries, by key
+    struct queue_gate *left;            // a list of gates whose entries are gone, for their owner to take
     uint64_t ticket;
     uint64_t look_ms; // no move is to be made before; UINT64_MAX: none until something changes
 };
@@ -66,6 +68,10 @@ struct queue_entry *queue_add(struct queue *queue, const struct queue_wish *wish
                               const struct resources *demand, uint64_t now_ms);
 // One that waits is found to have been running for so long, room or not.
 void queue_adopt(struct queue *queue, struct queue_entry *entry, uint64_t ran_ms, uint64_t now_ms);
+// The entry has this gate from now on. One that waits leaves the line, takes nothing and holds up nobody,
+// until the gate is opened; it has waited all the while.
+void queue_set_gate(struct queue *queue, struct queue_entry *entry, struct queue_gate *gate);
+void queue_open_gate(struct queue *queue, struct queue_entry *entry, uint64_t now_ms);
 // One that is frozen goes first from now on, and is not frozen again.
 void queue_hurry(struct queue *queue, struct queue_entry *entry);
 void queue_remove(struct queue *queue, struct queue_entry *entry); // it ended, or waits no longer

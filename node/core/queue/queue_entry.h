@@ -26,6 +26,11 @@ struct queue_key {   // the lower goes first
     uint64_t serial; // of its coming
 };
 
+struct queue_gate { // somebody else has a say in when an entry may start, and wants to know when it is gone
+    struct queue_entry *entry;    // NULL: it is gone
+    struct queue_gate *next_left; // in queue.left
+};
+
 struct queue_entry {
     struct tree_node by_key; // first; unless it runs
     struct queue_key key;
@@ -33,10 +38,12 @@ struct queue_entry {
     struct queue_wish wish;
     enum queue_state state;
     bool is_hurried;                       // see queue_hurry
+    bool is_shut_out;                      // it waits, but not in line: its gate is shut
     uint64_t since_ms;                     // in its state
     uint64_t ready_ms;                     // since when it might go on: it came, or its slice was over
     uint64_t waited_ms, ran_ms, frozen_ms; // before since_ms
     uint64_t predicted_start_ms, predicted_end_ms; // the first that were made; 0: none
+    struct queue_gate *gate;                       // borrowed; NULL: it has none
     void *owner;
 };
 

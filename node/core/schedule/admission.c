@@ -1,6 +1,7 @@
 #include "node/core/schedule/admission.h"
 
 #include "node/core/calendar/duration.h"
+#include "node/core/group/permits.h"
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/occurrence.h"
 #include "node/core/run/coalesce.h"
@@ -33,6 +34,7 @@ void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pen
     assert(!pending->entry && tenure_may_start(&job->tenure));
     pending->entry = add(schedule, job, pending->start_ms);
     pending->entry->owner = job;
+    permits_add(schedule->permits, job, pending->entry, pending->start_ms);
     job->queued++;
     schedule->dispatch.has_newcomers = true;
 }
@@ -45,6 +47,7 @@ void admission_adopt(struct schedule *schedule, struct job *job, struct run *run
     run->entry->owner = run;
     queue_adopt(&schedule->jobs->queue, run->entry, (uint64_t)(schedule->self->wall_ms - started_ms),
                 schedule->self->now_ms);
+    permits_add(schedule->permits, job, run->entry, started_ms);
 }
 
 // Whoever ordered a run has said until when it is of use. INT64_MAX: it is no such run.
@@ -84,12 +87,15 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
 void admission_give_up(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     uint64_t limit_ms = jobs_definition(schedule->jobs, job)->wait_limit_ms;
-    char limit[DURATION_TEXT_SIZE], reason[DURATION_TEXT_SIZE + 64];
+    char limit[DURATION_TEXT_SIZE], reason[DURATION_TEXT_SIZE + NAME_JOB_ROOM + 64];
     bool is_held = jobs_definition(schedule->jobs, job)->when.count && !job->live;
     const char *before = is_held ? "its conditions" : "the run before it";
     duration_print(limit_ms ? limit_ms : (uint64_t)DEFINITION_WAIT_LIMIT_MS_MAX, limit);
     snprintf(reason, sizeof reason, "wait limit: waited %s for %s", limit,
              pending->entry ? "its turn" : before);
+    if (pending->entry && pending->entry->is_shut_out)
+        snprintf(reason, sizeof reason, "wait limit: waited %s for group %s", limit,
+                 permits_group_name(permits_of(pending->entry)));
     if (schedule->self->wall_ms > ordered_until_ms(schedule, pending))
         snprintf(reason, sizeof reason, "its turn did not come within the time of the order");
     schedule_close(schedule, job, &pending->key, LEDGER_MISSED, reason);
@@ -100,25 +106,47 @@ static void print_seconds(uint64_t span_ms, char out[DURATION_TEXT_SIZE])
     duration_print((span_ms + 500) / 1000 * 1000, out);
 }
 
+static size_t tell_group(const struct permit *permit, char out[ADMISSION_TEXT_ROOM])
+{
+    char span[DURATION_TEXT_SIZE];
+    const char *behind = permit->behind ? name_short_job(permit->behind) : "";
+    print_seconds(permit->waited_ms, span);
+    return (size_t)snprintf(out, ADMISSION_TEXT_ROOM, "waited %s for group %s%s%s", span,
+                            permits_group_name(permit), behind[0] ? ", behind " : "", behind);
+}
+
+// Behind the `size` characters that are there. Returns how many there are then.
+static size_t tell_turn(const struct run *run, uint64_t waited_ms, char out[ADMISSION_TEXT_ROOM], size_t size)
+{
+    char span[DURATION_TEXT_SIZE];
+    const char *lead = size ? "; then" : "waited";
+    size_t room = ADMISSION_TEXT_ROOM - size;
+    print_seconds(waited_ms, span);
+    int added = run->behind.job[0] ? snprintf(out + size, room, "%s %s behind %s, priority %u", lead, span,
+                                              name_short_job(run->behind.job), run->behind.priority)
+                                   : snprintf(out + size, room, "%s %s for its turn", lead, span);
+    return MIN_OF(size + (size_t)added, (size_t)ADMISSION_TEXT_ROOM - 1);
+}
+
 // Runs of short periods are kept as ranges only while nothing is told of them, and it is a machine that has
 // too much to do on which they wait.
 void admission_tell(const struct job *job, const struct run *run, char out[ADMISSION_TEXT_ROOM])
 {
     uint64_t told_ms = job && coalesce_step_ms(job, &run->key) ? COALESCE_BLOCK_MS : JOBS_QUEUED_MS;
+    const struct permit *permit = permits_of(run->entry);
+    uint64_t group_ms = permit ? permit->waited_ms : 0;
     char span[DURATION_TEXT_SIZE];
-    int size = 0;
+    size_t size = 0;
     out[0] = 0;
-    if (run->entry->waited_ms >= told_ms) {
-        print_seconds(run->entry->waited_ms, span);
-        size = run->behind.job[0] ? snprintf(out, ADMISSION_TEXT_ROOM, "waited %s behind %s, priority %u",
-                                             span, name_short_job(run->behind.job), run->behind.priority)
-                                  : snprintf(out, ADMISSION_TEXT_ROOM, "waited %s for its turn", span);
-    }
+    if (group_ms >= told_ms)
+        size = tell_group(permit, out);
+    if (run->entry->waited_ms >= group_ms + told_ms)
+        size = tell_turn(run, run->entry->waited_ms - group_ms, out, size);
     if (run->ended.frozen_ms) {
         print_seconds(run->ended.frozen_ms, span);
         if (run->ended.frozen_ms < 1000)
             duration_print(run->ended.frozen_ms, span);
-        snprintf(out + size, ADMISSION_TEXT_ROOM - (size_t)size, "%sfrozen for %s", size ? "; " : "", span);
+        snprintf(out + size, ADMISSION_TEXT_ROOM - size, "%sfrozen for %s", size ? "; " : "", span);
     }
 }
 

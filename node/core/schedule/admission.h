@@ -2,6 +2,7 @@
 //
 // What is admitted stays in waiting (job.pending), claimed and not started: so a pause, a takeover or a death
 // treats it like any other claim. It holds its entry until its turn (dispatch.h), and its run holds it then.
+// The entry of a job in a group stands in no line until it has a permit (group/permits.h).
 #ifndef NODE_CORE_SCHEDULE_ADMISSION_H
 #define NODE_CORE_SCHEDULE_ADMISSION_H
 

@@ -1,5 +1,6 @@
 #include "node/core/schedule/queue_view.h"
 
+#include "node/core/group/permits.h"
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
@@ -17,15 +18,16 @@ static void tell_node(const struct schedule *schedule, const struct queue_view *
     struct resources_item used[QUEUE_KIND_COUNT];
     char discipline[DISCIPLINE_TEXT_ROOM];
     discipline_print(&queue->choice, discipline);
-    struct control_reply reply = {.kind = CONTROL_REPLY_QUEUE,
-                                  .is.queue = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),
-                                               .discipline = discipline,
-                                               .is_own = schedule->dispatch.has_own_discipline,
-                                               .capacity = schedule->self->capacity,
-                                               .used = {used, queue_list_used(queue, used)},
-                                               .running = (uint32_t)queue->running_count,
-                                               .frozen = (uint32_t)queue->frozen_count,
-                                               .waiting = (uint32_t)queue->waiting_count}};
+    struct control_reply reply = {
+        .kind = CONTROL_REPLY_QUEUE,
+        .is.queue = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),
+                     .discipline = discipline,
+                     .is_own = schedule->dispatch.has_own_discipline,
+                     .capacity = schedule->self->capacity,
+                     .used = {used, queue_list_used(queue, used)},
+                     .running = (uint32_t)queue->running_count,
+                     .frozen = (uint32_t)queue->frozen_count,
+                     .waiting = (uint32_t)(queue->waiting_count + queue->shut_out.count)}};
     view->tell(view->context, &reply);
 }
 
@@ -79,6 +81,19 @@ static uint64_t spent_ms(const struct schedule *schedule, const struct queue_ent
     return MIN_OF(queue_entry_spent_ms(entry, state, schedule->self->now_ms), (uint64_t)LIMIT_PERIOD_MS_MAX);
 }
 
+static void name_group(const struct schedule *schedule, const struct permit *permit,
+                       struct control_turn *turn)
+{
+    const struct node_id *awaited = &permit->group->awaited;
+    const char *name = fleet_node_name(schedule->fleet, awaited);
+    snprintf(turn->group, sizeof turn->group, "%s", permits_group_name(permit));
+    if (name_is_valid(bytes_of_text(name)))
+        snprintf(turn->group_awaited, sizeof turn->group_awaited, "%s", name);
+    turn->group_limit = permit->limit;
+    turn->group_held = permit->held_count;
+    turn->behind = permit->behind ? permit->behind : "";
+}
+
 static void tell_turn(const struct schedule *schedule, const struct queue_view *view,
                       const struct forecast_item *item)
 {
@@ -102,6 +117,8 @@ static void tell_turn(const struct schedule *schedule, const struct queue_view *
                     .behind_priority = item->behind ? item->behind->wish.priority : 0}};
     name_run(schedule, entry, &reply.is.turn);
     name_length(schedule, entry, &reply.is.turn);
+    if (entry->is_shut_out)
+        name_group(schedule, permits_of(entry), &reply.is.turn);
     view->tell(view->context, &reply);
 }
 
@@ -127,11 +144,16 @@ void queue_view_tell(const struct schedule *schedule, const struct queue_view *v
         tell_turn(schedule, view, &forecast.items[i]);
         left--;
     }
-    for (size_t i = 0; left && job && i < job->pending_count; i++) { // too far back in line for a prediction
+    for (size_t i = 0; left && job && i < job->pending_count;
+         i++) { // too far back for a prediction, or shut out
         if (!job->pending[i].entry || is_in(&forecast, job->pending[i].entry))
             continue;
         tell_turn(schedule, view, &(struct forecast_item){.entry = job->pending[i].entry});
         left--;
     }
+    const struct tree *shut_out = &schedule->jobs->queue.shut_out;
+    for (struct queue_entry *entry = view->job[0] ? NULL : tree_find_first(shut_out); left && entry;
+         entry = tree_find_after(shut_out, &entry->key), left--)
+        tell_turn(schedule, view, &(struct forecast_item){.entry = entry});
     forecast_deinit(&forecast);
 }

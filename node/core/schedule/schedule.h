@@ -29,6 +29,7 @@ struct jobs_pending;
 struct jobs_slot;
 struct ledger;
 struct net;
+struct permits;
 struct queue_entry;
 struct run;
 struct runs;
@@ -51,6 +52,7 @@ struct schedule {
     struct answers *answers;
     struct causes *causes;
     struct runs *runs;
+    struct permits *permits;
     struct strays strays;
     struct dispatch dispatch;
     struct handover handover;

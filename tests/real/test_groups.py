@@ -1,0 +1,105 @@
+# test_groups.py - a limit that jobs share across real agents, seen by what the commands themselves note.
+import os
+import re
+
+import fleet
+import story
+import trio
+
+
+class Groups(trio.Story):
+    labels = {"bert": ["site=a"], "cleo": ["site=a"]}
+
+    def line(self, name, work):
+        note = f"$(date +%s%N) >> {self.fleet.path('times')}"
+        return f"echo {name} 1 {note}; {work}; echo {name} -1 {note}"
+
+    def gate(self, name):
+        return f"until [ -e {self.fleet.path(name)} ]; do sleep 0.05; done"
+
+    def open_gate(self, name):
+        open(self.fleet.path(name), "w", encoding="ascii").close()
+
+    def noted(self, prefix):
+        """(job, 1 for a beginning or -1 for an end), in the order of their times."""
+        if not os.path.exists(self.fleet.path("times")):
+            return []
+        with open(self.fleet.path("times"), encoding="ascii") as file:
+            rows = sorted((line.split() for line in file if line.startswith(prefix)), key=lambda row: int(row[2]))
+        return [(name, int(step)) for name, step, _ in rows]
+
+    def wait_waiting(self, count, group):
+        def waits():
+            return self.nodes[0].run("queue").stdout.count(f"group {group}") == count
+        fleet.wait_until(waits, 30, f"{count} wait for {group}")
+
+    def one_after_the_other(self):
+        anna, bert, _ = self.nodes
+        names = [f"job-{number}" for number in range(5)]
+        for number, name in enumerate(names):
+            anna.add(name, "--every", "30d", "--node", trio.NAMES[(number + 1) % 3], "--group", "backups",
+                     "--priority", str(90 - number), "--shell", self.line(name, "sleep 0.1" if number else self.gate("go")))
+        anna.run("run", names[0])
+        fleet.wait_until(lambda: self.noted("job"), 30, "the first runs")
+        for name in reversed(names[1:]):
+            anna.run("run", name)
+        self.wait_waiting(4, "backups")
+        fleet.wait_until(lambda: "for group backups (1 of 1 held, by job-0)" in anna.run("why", names[1]).stdout, 30,
+                         "why tells who holds")
+        bert.kill_network_process()  # the run goes on, and is adopted with its permit
+        bert.wait_ready()
+        self.wait_waiting(4, "backups")
+        fleet.wait_until(lambda: re.search(r"waiting for [\dms.]+ for group", anna.run("why", names[1]).stdout), 30,
+                         "the wait is worth a word")
+        self.open_gate("go")
+        fleet.wait_until(lambda: len(anna.ended(None, "ok")) == len(names), 60, "all have run")
+        self.assertEqual(self.noted("job"), [(name, step) for name in names for step in (1, -1)])
+        self.assertRegex(anna.ended(names[1])[0]["reason"], r"waited \w+ for group backups, behind job-0")
+
+    def one_of_each_site(self):
+        anna = self.nodes[0]
+        anna.add("update", "--every", "30d", "--spread", "all", "--group", "updates", "--group-per", "site",
+                 "--shell", self.line("update", self.gate("on")))
+        anna.run("run", "update")
+        fleet.wait_until(lambda: len(self.noted("update")) == 2, 30, "one of site a runs, and the one of none")
+        self.wait_waiting(1, "updates")
+        self.assertEqual(len(self.noted("update")), 2)
+        self.open_gate("on")
+        fleet.wait_until(lambda: len(self.noted("update")) == 6, 30, "all have run")
+
+    def test_jobs_of_a_group_keep_its_limit_on_three_nodes(self):
+        self.one_after_the_other()
+        self.one_of_each_site()
+
+
+class Words(story.Story):
+    def write(self, *groups):
+        jobs = "".join(f"  job-{number}: {{every: 1h, shell: 'true', group: {group}}}\n" for number, group in enumerate(groups))
+        with open(self.fleet.path("jobs.yaml"), "w", encoding="ascii") as file:
+            file.write(f"katydid: 1\njobs:\n{jobs}")
+        return self.fleet.path("jobs.yaml")
+
+    def test_a_limit_of_0_is_refused_and_limits_that_differ_are_told(self):
+        node = self.fleet.first_node()
+        for options, said in ((["--group", "x", "--group-limit", "0"], "no job of the group would ever run"),
+                              (["--group-limit", "2"], "--group"), (["--group", "a b"], "--group")):
+            answer = node.run("add", "job", "--every", "1h", *options, "--", "true", status=None)
+            self.assertNotEqual(answer.returncode, 0)
+            self.assertEqual(len(answer.stderr.splitlines()), 1, answer.stderr)
+            self.assertIn(said, answer.stderr)
+        self.assertRegex(node.run("check", self.write("{name: x, limit: 0}"), status=None).stderr,
+                         r"jobs.yaml:3:\d+: .*would ever run")
+        self.assertEqual(node.run("check", self.write("x", "{name: x, limit: 1}", "{name: y, limit: 2}")).stderr, "")
+        self.assertIn("job-0 allows 1 at a time and job-1 2", node.run("check", self.write("x", "{name: x, limit: 2}")).stderr)
+        self.assertIn("differ in `per`", node.run("check", self.write("x", "{name: x, per: site}")).stderr)
+
+    def test_a_group_is_shown_as_it_is_read(self):
+        node = self.fleet.first_node()
+        node.add("plain", "--every", "1h", "--group", "x", "--", "true")
+        node.add("whole", "--every", "1h", "--group", "few", "--group-limit", "2", "--group-per", "site", "--", "true")
+        self.assertIn("    group: x\n", node.run("show", "plain").stdout)
+        self.assertIn("    group: {name: few, limit: 2, per: site}\n", node.run("show", "whole").stdout)
+
+
+if __name__ == "__main__":
+    story.main()
