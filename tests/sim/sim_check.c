@@ -16,6 +16,7 @@
 #include "proto/ledger.h"
 #include "proto/name.h"
 #include "tests/sim/sim_fleet.h"
+#include "tests/sim/sim_group.h"
 #include "tests/sim/sim_job.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_node.h"
@@ -205,6 +206,7 @@ void sim_check_stepped(struct sim *sim, struct sim_node *node)
         return;
     note_twins(sim, node);
     sim_queue_stepped(node);
+    sim_group_stepped(node);
     const struct effort *effort = &node->core->self.effort;
     sim->signature_count += effort->signatures;
     if (!sim_rule(sim, SIM_RULE_EFFORT,

@@ -68,11 +68,12 @@ struct sim_check {
     size_t double_count;              // due times begun once more though the first run lived or ended well
     bool allows_denials;              // the story makes them happen
     int64_t lag_ms;                   // who is alone with a wrong clock may be so far off
-    bool is_time_unknown;   // most of those it asks may be wrong as well, and then it goes by their time
-    int64_t hearing_ms;     // a change may need so long to reach every node
-    bool is_strict;         // nothing may start twice while all nodes hear each other
-    uint64_t uneasy_ms;     // true time up to which something came between the nodes
-    uint64_t twice_ms;      // true time up to which two machines spoke as one node (sim_twin.h)
+    bool is_time_unknown; // most of those it asks may be wrong as well, and then it goes by their time
+    int64_t hearing_ms;   // a change may need so long to reach every node
+    bool is_strict;       // nothing may start twice while all nodes hear each other
+    uint64_t uneasy_ms;   // true time up to which something came between the nodes
+    uint64_t twice_ms;    // true time up to which two machines spoke as one node (sim_twin.h)
+    uint64_t split_ms;    // true time up to which a machine that was at work was taken for gone (sim_group.h)
     struct sim_heard heard; // who was up together with whom
     struct sim_hold *holds; // owned; by job, then node
     size_t hold_count;

@@ -194,6 +194,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .preemptible = job->preemptible,
                                     .demand = job->demand,
                                     .max_parallel = job->max_parallel,
+                                    .group = job->group,
                                     .output_limit_bytes = job->output_limit_bytes,
                                     .keep_runs = job->keep_runs ? job->keep_runs : KEEP_RUNS};
     snprintf(definition.name, sizeof definition.name, "%s", job->name);

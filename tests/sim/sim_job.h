@@ -59,6 +59,7 @@ struct sim_job {
     enum definition_preemptible preemptible;
     struct resources demand;
     uint32_t max_parallel;
+    struct definition_group group;
 };
 
 struct sim_version { // of a job's schedule, as far as the oracle minds

@@ -38,6 +38,7 @@ const char *sim_rule_text(enum sim_rule rule)
         [SIM_RULE_QUEUED] = "the queue holds all that waits or runs, no more, and never stands idle",
         [SIM_RULE_TOLD] = "who was handed an attempt and has answered a later take does not start it",
         [SIM_RULE_WHOLE] = "a due time in parts is ok only where all of them were",
+        [SIM_RULE_GROUP] = "no more runs of a group go on than it allows, while nobody is taken for dead",
     };
     return texts[rule];
 }

@@ -40,6 +40,7 @@ enum sim_rule {
     SIM_RULE_QUEUED,
     SIM_RULE_TOLD, // 8
     SIM_RULE_WHOLE,
+    SIM_RULE_GROUP,
     SIM_RULE_COUNT
 };
 

@@ -58,6 +58,7 @@ struct sim_run { // also its line in the journal
     struct hash job;                     // of its name and life
     uint64_t slots, gpus;                // that it demands
     bool is_pinned;                      // its job is not preemptible
+    struct hash group;                   // of its name, and where it counts; zero: it is in none
     struct frame ended;
 };
 

@@ -1,5 +1,6 @@
 // sim_runner_jobs.c - the jobs a simulated runner runs: what they say, how they end, and the journal of it.
 #include "tests/sim/sim_check.h"
+#include "tests/sim/sim_group.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/sim_queue.h"
 #include "tests/sim/sim_runner.h"
@@ -369,6 +370,7 @@ void sim_runner_begin(struct sim_runner *runner, const struct frame *frame,
         .is_pinned = definition->preemptible == DEFINITION_PREEMPTIBLE_NO,
         .is_silent = true};
     sim_queue_started(runner->node, run, definition);
+    sim_group_started(runner->node, run, definition);
     mark(runner, frame->start.trigger == FRAME_TRIGGER_ORDER);
     runner->node->started_count++;
     sim_check_started(sim, runner->node, run, occurrence);
