@@ -78,6 +78,9 @@ enum {
     ENDS_WAKE_NOBODY,
     QUEUED_DO_NOT_COUNT,
     WAITING_IS_NOT_TOLD,
+    BOOKS_ASK_NOBODY,
+    ADOPTED_HOLD_NOTHING,
+    HOLDERS_ARE_NOT_LISTED,
 };
 
 const struct plant plants[] = {
@@ -136,6 +139,12 @@ const struct plant plants[] = {
                                  .is_slow = true},
     [WAITING_IS_NOT_TOLD - 1] = {"unlimited", 5, "what has waited too long is dropped without an outcome",
                                  .is_slow = true},
+    [BOOKS_ASK_NOBODY - 1] = {"unsurveyed", 8, "the new owner of a group grants without asking what is held",
+                              .is_slow = true},
+    [ADOPTED_HOLD_NOTHING - 1] = {"adopted", 8, "a run that is adopted does not count for its group",
+                                  .is_slow = true},
+    [HOLDERS_ARE_NOT_LISTED - 1] = {"unlisted", 8, "a node tells the owner of a group only what it waits for",
+                                    .is_slow = true},
 };
 const size_t plant_count = COUNT_OF(plants);
 
@@ -507,4 +516,33 @@ void __wrap_admission_give_up(struct schedule *schedule, struct job *job, const 
 {
     if (!is_planted(WAITING_IS_NOT_TOLD))
         __real_admission_give_up(schedule, job, pending);
+}
+
+WRAP(void, book_set_members, struct book *book, const struct node_id *ids, size_t count);
+
+void __wrap_book_set_members(struct book *book, const struct node_id *ids, size_t count)
+{
+    __real_book_set_members(book, ids, count);
+    for (size_t i = 0; is_planted(BOOKS_ASK_NOBODY) && i < book->count; i++)
+        book->pages[i].stage = BOOK_TOLD;
+}
+
+WRAP(void, permits_add, struct permits *permits, const struct job *job, struct queue_entry *entry,
+     int64_t due_ms);
+
+void __wrap_permits_add(struct permits *permits, const struct job *job, struct queue_entry *entry,
+                        int64_t due_ms)
+{
+    if (!is_planted(ADOPTED_HOLD_NOTHING) || entry->state == QUEUE_WAITING)
+        __real_permits_add(permits, job, entry, due_ms);
+}
+
+WRAP(struct permit_list, permits_list, struct permits *permits, const char *group, uint64_t question);
+
+struct permit_list __wrap_permits_list(struct permits *permits, const char *group, uint64_t question)
+{
+    struct permit_list list = __real_permits_list(permits, group, question);
+    while (is_planted(HOLDERS_ARE_NOT_LISTED) && list.count && list.items[0].is_held)
+        memmove(list.items, list.items + 1, --list.count * sizeof *list.items);
+    return list;
 }

@@ -139,6 +139,19 @@ static void make_parts(struct sim *sim, struct sim_job *job)
     job->parts.failed_percent = 50 * (uint32_t)sim_random(sim, 3);
 }
 
+// A job stays in its group, whatever people change of it.
+static void make_group(struct sim *sim, struct sim_job *job)
+{
+    static const struct definition_group groups[] = {{"one", 1, ""}, {"one", 1, ""}, {"one", 1, ""},
+                                                     {"few", 2, ""}, {"few", 3, ""}, {"few", 1, "number"},
+                                                     {"", 0, ""}};
+    job->group = groups[sim_random(sim, COUNT_OF(groups))];
+    if (!job->wait_limit_ms)
+        job->wait_limit_ms = sim_between(sim, 1000, 30000);
+    if (sim_chance(sim, 500)) // long enough for its node, or the owner of the group, to begin anew meanwhile
+        job->work[0] = "for=15000";
+}
+
 void life_make_job(struct life *life, size_t index)
 {
     struct sim *sim = life->sim;
@@ -163,6 +176,8 @@ void life_make_job(struct life *life, size_t index)
     made->job.grace_ms = 2000;
     if (life->troubles & SIM_QUEUES)
         make_wishes(sim, &made->job);
+    if (life->troubles & SIM_GROUPS)
+        make_group(sim, &made->job);
     if (made->job.spread == DEFINITION_SPREAD_ONE && !made->job.parts.kind &&
         !(life->troubles & SIM_LEAVES) && sim_chance(sim, 150)) {
         snprintf(made->node, sizeof made->node, "%s", life_some_node(life)->identity->name);

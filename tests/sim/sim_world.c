@@ -14,7 +14,7 @@ const char *sim_trouble_text(size_t bit)
         "power cuts", "kills",          "network kills", "stops",        "sleeps",     "cuts",
         "loss",       "clock steps",    "full disks",    "broken disks", "drains",     "changes",
         "skew",       "joins",          "leaves",        "forgeries",    "lost zones", "lies",
-        "moves",      "restored disks", "false clocks",  "clones",       "queues"};
+        "moves",      "restored disks", "false clocks",  "clones",       "queues",     "groups"};
     return texts[bit];
 }
 
@@ -74,6 +74,8 @@ static void choose_troubles(struct life *life)
         life->troubles |= SIM_QUEUES;
     if (sim->seed % 7 >= 4)
         life->troubles |= SIM_SPREAD;
+    if (sim->seed % 10 == 4 || sim->seed % 10 == 7)
+        life->troubles |= SIM_GROUPS | SIM_NETWORK_KILLS; // books and permits are in memory only
     life->end_ms = sim_between(sim, LIFE_MIN_MS, LIFE_MAX_MS);
     life->joined_count = sim->node_count;
     if (life->troubles & SIM_JOINS && sim->node_count > 1)
@@ -119,7 +121,7 @@ static void begin(struct life *life, uint64_t seed)
         sim_node_switch_on(sim->nodes[i]);
     }
     sim_run(sim, sim_between(sim, 2000, 10000));
-    life->job_count = (size_t)sim_between(sim, 1, LIFE_JOBS_MAX);
+    life->job_count = (size_t)sim_between(sim, life->troubles & SIM_GROUPS ? 3 : 1, LIFE_JOBS_MAX);
     for (size_t i = 0; i < life->job_count; i++) {
         life_make_job(life, i);
         life_put(life, sim_job_define(sim, &life->jobs[i].job));
