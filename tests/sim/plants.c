@@ -21,6 +21,7 @@
 #include "node/core/ledger/history.h"
 #include "node/core/ledger/known.h"
 #include "node/core/ledger/occurrence.h"
+#include "node/core/ledger/rollout.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/replication/anti_entropy.h"
@@ -81,6 +82,9 @@ enum {
     BOOKS_ASK_NOBODY,
     ADOPTED_HOLD_NOTHING,
     HOLDERS_ARE_NOT_LISTED,
+    EXECUTORS_ARE_NOT_ASKED,
+    FAILED_PARTS_COUNT_AS_OK,
+    TELLS_ARE_NOT_REPEATED,
 };
 
 const struct plant plants[] = {
@@ -144,6 +148,12 @@ const struct plant plants[] = {
     [ADOPTED_HOLD_NOTHING - 1] = {"adopted", 8, "a run that is adopted does not count for its group",
                                   .is_slow = true},
     [HOLDERS_ARE_NOT_LISTED - 1] = {"unlisted", 8, "a node tells the owner of a group only what it waits for",
+                                    .is_slow = true},
+    [EXECUTORS_ARE_NOT_ASKED - 1] = {"executor", 8, "who takes a job asks nobody that was handed a run of it",
+                                     .is_slow = true},
+    [FAILED_PARTS_COUNT_AS_OK - 1] = {"whole", 5, "a due time is ok though some of its parts failed",
+                                      .is_slow = false},
+    [TELLS_ARE_NOT_REPEATED - 1] = {"untold", 8, "an executor is told once, whether it heard or not",
                                     .is_slow = true},
 };
 const size_t plant_count = COUNT_OF(plants);
@@ -545,4 +555,35 @@ struct permit_list __wrap_permits_list(struct permits *permits, const char *grou
     while (is_planted(HOLDERS_ARE_NOT_LISTED) && list.count && list.items[0].is_held)
         memmove(list.items, list.items + 1, --list.count * sizeof *list.items);
     return list;
+}
+
+WRAP(bool, known_is_handed_over, const struct known_attempt *attempt);
+
+bool __wrap_known_is_handed_over(const struct known_attempt *attempt)
+{
+    return !is_planted(EXECUTORS_ARE_NOT_ASKED) && __real_known_is_handed_over(attempt);
+}
+
+WRAP(struct rollout, rollout_of, const struct known *known, const struct definition *definition,
+     const struct known_due *whole);
+
+struct rollout __wrap_rollout_of(const struct known *known, const struct definition *definition,
+                                 const struct known_due *whole)
+{
+    struct rollout rollout = __real_rollout_of(known, definition, whole);
+    if (is_planted(FAILED_PARTS_COUNT_AS_OK)) {
+        rollout.ok_count += rollout.failed_count;
+        rollout.failed_count = rollout.fresh_count = 0;
+    }
+    return rollout;
+}
+
+WRAP(void, handover_tell, struct schedule *schedule);
+
+void __wrap_handover_tell(struct schedule *schedule)
+{
+    for (size_t i = 0; is_planted(TELLS_ARE_NOT_REPEATED) && i < schedule->handover.count; i++)
+        if (schedule->handover.items[i].state == HANDOVER_TOLD)
+            schedule->handover.items[i].next_ms = UINT64_MAX;
+    __real_handover_tell(schedule);
 }

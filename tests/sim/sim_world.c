@@ -11,10 +11,10 @@
 const char *sim_trouble_text(size_t bit)
 {
     static const char *const texts[SIM_TROUBLE_COUNT] = {
-        "power cuts", "kills",          "network kills", "stops",        "sleeps",     "cuts",
-        "loss",       "clock steps",    "full disks",    "broken disks", "drains",     "changes",
-        "skew",       "joins",          "leaves",        "forgeries",    "lost zones", "lies",
-        "moves",      "restored disks", "false clocks",  "clones",       "queues",     "groups"};
+        "power cuts",  "kills",      "network kills", "stops",  "sleeps",  "cuts",           "loss",
+        "clock steps", "full disks", "broken disks",  "drains", "changes", "skew",           "joins",
+        "leaves",      "forgeries",  "lost zones",    "lies",   "moves",   "restored disks", "false clocks",
+        "clones",      "queues",     "groups",        "parts"};
     return texts[bit];
 }
 

@@ -34,10 +34,10 @@ enum sim_trouble {
     SIM_CLONES = 1 << 21, // a disk is copied to another machine, and both run until a person heals it
     SIM_QUEUES = 1 << 22, // machines have few slots and a discipline each; jobs have priorities and demands
     SIM_GROUPS = 1 << 23, // most jobs are in one of two groups
-    SIM_SPREAD = 1 << 25, // jobs run in parts, are retried elsewhere and ordered onto nodes
+    SIM_SPREAD = 1 << 24, // jobs run in parts, are retried elsewhere and ordered onto nodes
 };
 
-enum { SIM_TROUBLE_COUNT = 24 };
+enum { SIM_TROUBLE_COUNT = 25 };
 
 const char *sim_trouble_text(size_t bit);
 

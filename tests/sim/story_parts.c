@@ -148,6 +148,42 @@ static void a_cancel_ends_all_parts(void **state)
     story_end(sim);
 }
 
+// Seed 116.
+static void a_retry_that_a_new_schedule_has_done_away_with_holds_up_no_whole(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(
+        2, (struct sim_job){.parts = {PARTS_SHARDS, 2}, .retry_times = 1, .work = {"for=20000", "exit=1"}});
+    story_until(sim, "2026-09-22 10:01:05");
+    struct sim_job later = sim_jobs_find(sim, "work")->job;
+    later.at_ms += (int64_t)HOURS(1);
+    story_define(sim->nodes[0], &later);
+    story_until(sim, "2026-09-22 10:01:30");
+    assert_whole(sim, LEDGER_FAILED, "2 of 2 shards failed");
+    story_end(sim);
+}
+
+// Seed 123. It speaks in a later generation than the one in which its process began.
+static void a_node_whose_disk_was_put_back_runs_its_part(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2, (struct sim_job){.parts = {PARTS_NODES, 2}});
+    struct sim_node *node = story_other(sim, story_owner(sim, "work"));
+    sim_node_power_cut(node);
+    sim_disk_save(&node->disk);
+    for (int i = 0; i < 2; i++) {
+        sim_node_switch_on(node);
+        sim_run(sim, SECONDS(5));
+        sim_node_power_cut(node);
+    }
+    sim_disk_restore(&node->disk);
+    sim_node_switch_on(node);
+    story_until(sim, "2026-09-22 10:01:10");
+    assert_true(node->core->self.spoken > node->core->self.generation);
+    assert_whole(sim, LEDGER_OK, "2 of 2 nodes ok");
+    story_end(sim);
+}
+
 // --- rolling ---
 
 static const struct parts ROLLING = {
@@ -321,6 +357,8 @@ int main(void)
         cmocka_unit_test(while_parts_go_on_the_job_is_busy),
         cmocka_unit_test(n_nodes_are_so_many_or_it_says_that_they_were_not),
         cmocka_unit_test(a_cancel_ends_all_parts),
+        cmocka_unit_test(a_retry_that_a_new_schedule_has_done_away_with_holds_up_no_whole),
+        cmocka_unit_test(a_node_whose_disk_was_put_back_runs_its_part),
         cmocka_unit_test(it_rolls_from_the_canary_on_in_batches),
         cmocka_unit_test(its_progress_survives_a_restart_of_its_owner_at_any_time),
         cmocka_unit_test(its_progress_survives_the_death_of_its_owner),

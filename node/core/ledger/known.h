@@ -32,6 +32,7 @@ struct known_attempt {
     struct ledger_epoch running;
     uint32_t take;     // the last one of this node that began before this was known
     bool has_started;  // as its result says
+    bool is_told;      // to this node as the executor, and no other of its due time since
     bool is_cancelled; // by this node as the owner
 };
 

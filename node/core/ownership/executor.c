@@ -113,6 +113,9 @@ static void accept(struct takeovers *takeovers, struct job *job, const struct me
         return;
     tenure_tell(&job->tenure);
     known_claim(&job->known, &tell->claim);
+    const struct known_due *due = known_find(&job->known, &key);
+    for (size_t i = 0; i < due->attempt_count; i++)
+        due->attempts[i].is_told = run_id_equal(&due->attempts[i].run, &tell->claim.run);
     if (!job->is_shown)
         runner_feed_record(takeovers->self, &job->definition_id);
     job->is_shown = true;
@@ -138,7 +141,7 @@ static void told(struct takeovers *takeovers, struct job *job, const struct mess
     if (has_begun(takeovers, job, claim)) {
         if (is_current && is_cancel)
             runs_cancel(takeovers->runs, job->name, &claim->run);
-    } else if (!is_current || claim->executor_generation != takeovers->self->generation) {
+    } else if (!is_current || claim->executor_generation != takeovers->self->spoken) {
         if (tell->is_overdue || ledger_epoch_compare(&claim->epoch, &job->tenure.promised) < 0)
             answer(takeovers, tell, MESSAGE_TELL_REFUSED);
     } else if (is_cancel) {

@@ -33,8 +33,8 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
     assert(job->row && tenure_may_start(&job->tenure) && !job->is_denied);
     assert(pending->start_ms <= schedule->self->wall_ms);
     struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);
-    struct run_id id =
-        run_id_of(&occurrence, &schedule->self->id, schedule->self->generation, pending->attempt);
+    uint64_t generation = schedule_generation(schedule, job, &pending->key);
+    struct run_id id = run_id_of(&occurrence, &schedule->self->id, generation, pending->attempt);
     if (runs_has(schedule->runs, &id))
         return NULL;
     struct run *run = runs_add(schedule->runs, &id, job);
@@ -51,7 +51,7 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
                                       .cause = (enum frame_cause)pending->cause,
                                       .cause_record = pending->key.cause,
                                       .attempt = (uint16_t)pending->attempt,
-                                      .generation = schedule->self->generation};
+                                      .generation = generation};
     if (known_is_backfill(&run->key))
         run->start.cause = FRAME_BACKFILL;
     if (known_has_happened(&run->key))

@@ -52,7 +52,8 @@ static void name_run(const struct schedule *schedule, const struct queue_entry *
     while (pending->entry != entry)
         pending++;
     const struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);
-    turn->run = run_id_of(&occurrence, &schedule->self->id, schedule->self->generation, pending->attempt);
+    turn->run = run_id_of(&occurrence, &schedule->self->id, schedule_generation(schedule, job, &pending->key),
+                          pending->attempt);
     turn->due_ms = pending->key.due_ms;
 }
 

@@ -178,7 +178,7 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
                       enum ledger_status status)
 {
     char reason[160];
-    assert(plan->open || plan->ends_machines || plan->is_beyond_limit);
+    assert(plan->open || plan->attempt > 1);
     if (status == LEDGER_CANCELLED)
         snprintf(reason, sizeof reason, "cancelled before attempt %u started", plan->attempt);
     else if (plan->ends_machines)
@@ -189,6 +189,8 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
         snprintf(reason, sizeof reason, "attempt %u would begin after its total limit", plan->attempt);
     else if (status == LEDGER_MISSED && start_time_is_over(schedule->jobs, job, &plan->key))
         snprintf(reason, sizeof reason, "%s", start_time_why_over(schedule->jobs, job, &plan->key));
+    else if (!plan->open && plan->key.schedule_version != job->schedule_version)
+        snprintf(reason, sizeof reason, "the schedule was changed before attempt %u", plan->attempt);
     else if (plan->attempt > 1 && plan->fate != FATE_LOST)
         snprintf(reason, sizeof reason, "no node was there to start attempt %u in time", plan->attempt);
     else
@@ -229,7 +231,9 @@ static void carry_out(struct schedule *schedule, struct job *job, const struct k
                   fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
     if (status != LEDGER_OPEN) {
         // Else it has an outcome, and nothing that waits. What comes after the job is told that none follows.
-        if (plan->open || plan->ends_machines || plan->is_beyond_limit)
+        // So is the whole of a part.
+        if (plan->open || plan->ends_machines || plan->is_beyond_limit ||
+            jobs_is_part(job, &plan->key.target))
             close_due(schedule, job, plan, status);
         return;
     }

@@ -116,6 +116,9 @@ struct known_key schedule_key(const struct schedule *schedule, const struct job 
 // This node's claim for one due time, to be written.
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
                                       const struct known_key *key, uint32_t attempt);
+// Of this node, in the id of the run that waits. Whoever hands one over goes by the one that was spoken.
+uint64_t schedule_generation(const struct schedule *schedule, const struct job *job,
+                             const struct known_key *key);
 // Writes it, and shows the runner the job's definition in time for the start, if it has not seen it.
 void schedule_write_claim(struct schedule *schedule, struct job *job, const struct ledger_claim *claim);
 // Due times of the slot in (decided, until] get the status and the reason of `shape`; the cursor follows. How

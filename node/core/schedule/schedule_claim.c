@@ -28,6 +28,24 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
     };
 }
 
+// The attempt that this node was told to carry out; NULL: none, or it has ended.
+static const struct known_attempt *find_told(const struct job *job, const struct known_key *key)
+{
+    const struct known_due *due = job->tenure.is_told ? known_find(&job->known, key) : NULL;
+    const struct known_attempt *told = NULL;
+    for (size_t i = 0; due && i < due->attempt_count; i++)
+        if (due->attempts[i].is_told && due->attempts[i].status == LEDGER_OPEN)
+            told = &due->attempts[i];
+    return told;
+}
+
+uint64_t schedule_generation(const struct schedule *schedule, const struct job *job,
+                             const struct known_key *key)
+{
+    const struct known_attempt *told = find_told(job, key);
+    return told ? told->generation : schedule->self->generation;
+}
+
 void schedule_write_claim(struct schedule *schedule, struct job *job, const struct ledger_claim *claim)
 {
     ledger_writer_claim(schedule->ledger, job, claim);
@@ -85,16 +103,10 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
 static void close_told(struct schedule *schedule, struct job *job, const struct known_key *key,
                        const struct ledger_verdict *shape)
 {
-    const struct known_due *due = known_find(&job->known, key);
+    const struct known_attempt *told = find_told(job, key);
     const struct ledger_result result = {.status = shape->status, .reason = shape->reason};
-    for (size_t i = due ? due->attempt_count : 0; i-- > 0;) {
-        const struct known_attempt *attempt = &due->attempts[i];
-        if (attempt->status == LEDGER_OPEN && attempt->generation == schedule->self->generation &&
-            node_id_equal(&attempt->executor, &schedule->self->id)) {
-            schedule_close_attempt(schedule, job, due, attempt, &result);
-            return;
-        }
-    }
+    if (told)
+        schedule_close_attempt(schedule, job, known_find(&job->known, key), told, &result);
 }
 
 void schedule_close_due(struct schedule *schedule, struct job *job, const struct known_key *key,
