@@ -318,6 +318,27 @@ static void the_next_due_time_takes_the_place_of_one_that_stopped(void **state)
     story_end(sim);
 }
 
+// Seed 1340000554. Each side of a cut began a due time; afterwards both go on.
+static void two_rollouts_do_not_meet_on_one_node(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2, (struct sim_job){.every_ms = HOURS(24),
+                                                .max_parallel = 1,
+                                                .parts = {.kind = PARTS_ROLLING},
+                                                .work = {"for=100000"}});
+    story_cut(sim, 1, 2);
+    for (size_t i = 0; i < 2; i++) {
+        sim_run(sim, SECONDS(30));
+        story_run_now(sim->nodes[i], "work");
+    }
+    sim_run(sim, SECONDS(5));
+    sim_net_heal_all(sim);
+    sim_run(sim, MINUTES(6));
+    assert_int_equal(story_starts(sim, "work"), 4);
+    assert_whole(sim, LEDGER_OK, "2 of 2 nodes ok");
+    story_end(sim);
+}
+
 static void who_is_away_comes_last_and_is_no_canary(void **state)
 {
     (void)state;
@@ -366,6 +387,7 @@ int main(void)
         cmocka_unit_test(a_failed_canary_stops_it_until_it_is_resumed_under_another_owner),
         cmocka_unit_test(it_stops_when_more_than_the_share_have_failed_and_a_resume_tries_those_again),
         cmocka_unit_test(the_next_due_time_takes_the_place_of_one_that_stopped),
+        cmocka_unit_test(two_rollouts_do_not_meet_on_one_node),
         cmocka_unit_test(who_is_away_comes_last_and_is_no_canary),
         cmocka_unit_test(a_pause_holds_it_and_a_cancel_ends_it),
     };

@@ -38,7 +38,7 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
                                       const struct jobs_pending *pending)
 {
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
-    if (known_is_backfill(&pending->key))
+    if (known_is_backfill(&pending->key) || schedule_is_let_in(job, pending))
         return DEFINITION_BUSY_QUEUE;
     if (count_before(job, pending) > SCHEDULE_QUEUE_MAX)
         return DEFINITION_BUSY_SKIP;
@@ -58,7 +58,7 @@ bool concurrency_is_replaced(const struct schedule *schedule, const struct job *
         due_count += other->start_ms <= schedule->self->wall_ms && !other->entry &&
                      other->start_ms > pending->start_ms && !known_is_backfill(&other->key);
     }
-    return due_count && !job->tenure.is_told && !job->parts_kind &&
+    return due_count &&
            job->live + job->queued >= definition_parallel_count(jobs_definition(schedule->jobs, job)) &&
            policy_of(schedule, job, pending) == DEFINITION_BUSY_REPLACE;
 }

@@ -199,8 +199,8 @@ static bool ends_machines(struct schedule *schedule, struct job *job, const stru
     char text[200] = "";
     int64_t since_ms =
         MAX_OF(schedule->self->wall_ms - RETRY_PAUSE_MS, stamp_wall_ms(job->row->active->stamp));
-    if (job->tenure.is_told || jobs_is_part(job, &pending->key.target))
-        return false; // that was for the owner to say, and of the whole
+    if (schedule_is_let_in(job, pending))
+        return false;
     bool is_barred = pending->key.trigger != OCCURRENCE_ORDER && !known_is_backfill(&pending->key) &&
                      retry_has_ended_machines(&job->known, since_ms, &ended);
     if (is_barred) {

@@ -72,6 +72,8 @@ bool schedule_clock_is_settled(const struct schedule *schedule, const struct job
 // Wall time at which the slot next wants to claim; INT64_MAX: never.
 int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
                                const struct jobs_slot *slot);
+// By the owner, who told this node, or with its whole: the concurrency policy has had its say.
+bool schedule_is_let_in(const struct job *job, const struct jobs_pending *pending);
 // Fewer due times of the job are active than it allows, and nothing in waiting goes first.
 bool schedule_waits_for_nothing(const struct schedule *schedule, const struct job *job,
                                 const struct jobs_pending *pending);

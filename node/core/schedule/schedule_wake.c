@@ -91,11 +91,23 @@ static bool is_preceded(const struct schedule *schedule, const struct job *job,
     return false;
 }
 
+bool schedule_is_let_in(const struct job *job, const struct jobs_pending *pending)
+{
+    return job->tenure.is_told || jobs_is_part(job, &pending->key.target);
+}
+
+// After a takeover more due times may go on than the job allows: the runner would deny what is too much.
+static uint32_t count_here_max(const struct definition *definition)
+{
+    return definition_parallel_count(definition) *
+           (definition->parts.kind == PARTS_SHARDS ? definition->parts.count : 1);
+}
+
 bool schedule_waits_for_nothing(const struct schedule *schedule, const struct job *job,
                                 const struct jobs_pending *pending)
 {
-    if (job->tenure.is_told || jobs_is_part(job, &pending->key.target))
-        return true; // the owner has let it in, or the whole
+    if (schedule_is_let_in(job, pending))
+        return job->live + job->queued < count_here_max(jobs_definition(schedule->jobs, job));
     uint32_t count = schedule_count_active(schedule, job);
     bool has_room = !count || count < jobs_definition(schedule->jobs, job)->max_parallel;
     return has_room && !is_preceded(schedule, job, pending);
