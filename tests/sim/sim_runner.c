@@ -315,18 +315,6 @@ static struct verdict check_due(const struct sim_runner *runner, const struct fr
     return (struct verdict){0, NULL};
 }
 
-static bool runs_due_time(const struct sim_runner *runner, const struct frame_start *start)
-{
-    for (size_t i = runner->open; i < runner->run_count; i++) {
-        const struct frame_start *other = &runner->runs[i]->start;
-        if (runner->runs[i]->state == SIM_RUN_LIVE && hash_equal(&other->definition, &start->definition) &&
-            other->trigger == start->trigger && other->due_ms == start->due_ms &&
-            hash_equal(&other->cause_record, &start->cause_record))
-            return true;
-    }
-    return false;
-}
-
 static struct verdict check_attempt(const struct sim_runner *runner, const struct frame_start *start,
                                     const struct definition *definition, const struct hash *occurrence)
 {
@@ -335,8 +323,6 @@ static struct verdict check_attempt(const struct sim_runner *runner, const struc
     bool rolls = definition->parts.kind == PARTS_ROLLING;
     if (start->attempt > (rolls ? LIMIT_ATTEMPT_MAX : 1 + definition->retry_times + RERUN_COUNT))
         return (struct verdict){5, "too many attempts"};
-    if (definition->parts.kind == PARTS_NODES && runs_due_time(runner, start))
-        return (struct verdict){5, "busy: another part of this due time is going on here"};
     return (struct verdict){0, NULL};
 }
 

@@ -339,6 +339,23 @@ static void two_rollouts_do_not_meet_on_one_node(void **state)
     story_end(sim);
 }
 
+// Seed 1340000850. The canary was given up for lost, and had ended well.
+static void one_that_stopped_stays_failed_unless_it_is_carried_through(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, (struct sim_job){.parts = ROLLING, .work = {"for=30000"}});
+    assert_true(story_owner(sim, "work")->index > 0);
+    story_until(sim, "2026-09-22 10:01:05");
+    sim_node_stop(sim->nodes[0]);
+    story_until(sim, "2026-09-22 10:01:30");
+    sim_node_continue(sim->nodes[0]);
+    story_until(sim, "2026-09-22 10:02:00");
+    story_cancel(sim->nodes[0], "work");
+    sim_run(sim, SECONDS(5));
+    assert_whole(sim, LEDGER_FAILED, "2 of 3 nodes did not finish; cancelled");
+    story_end(sim);
+}
+
 static void who_is_away_comes_last_and_is_no_canary(void **state)
 {
     (void)state;
@@ -388,6 +405,7 @@ int main(void)
         cmocka_unit_test(it_stops_when_more_than_the_share_have_failed_and_a_resume_tries_those_again),
         cmocka_unit_test(the_next_due_time_takes_the_place_of_one_that_stopped),
         cmocka_unit_test(two_rollouts_do_not_meet_on_one_node),
+        cmocka_unit_test(one_that_stopped_stays_failed_unless_it_is_carried_through),
         cmocka_unit_test(who_is_away_comes_last_and_is_no_canary),
         cmocka_unit_test(a_pause_holds_it_and_a_cancel_ends_it),
     };

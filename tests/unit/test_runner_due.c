@@ -497,7 +497,7 @@ static void only_the_parts_of_the_definition_start_and_each_once(void **state)
     }
 }
 
-static void shards_run_side_by_side_and_parts_for_several_nodes_do_not(void **state)
+static void shards_run_side_by_side_and_a_part_is_known_after_a_restart(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start =
@@ -510,8 +510,6 @@ static void shards_run_side_by_side_and_parts_for_several_nodes_do_not(void **st
     start = define_parts(runner, "nodes", "sleep 60", (struct parts){.kind = PARTS_NODES, .count = 2});
     start.part = (struct parts_place){1, 2};
     struct run_id run = support_runner_run(runner, &start);
-    start.part.number = 2;
-    support_attack_denied(runner, &start, 5, "another part");
 
     support_runner_stop(runner, SIGKILL);
     support_runner_start(runner);
@@ -560,7 +558,7 @@ int main(int argc, char **argv)
         TEST(the_same_occurrence_twice_and_attempt_99),
         TEST(a_busy_job_runs_once_at_a_time_unless_it_may_overlap),
         TEST(only_the_parts_of_the_definition_start_and_each_once),
-        TEST(shards_run_side_by_side_and_parts_for_several_nodes_do_not),
+        TEST(shards_run_side_by_side_and_a_part_is_known_after_a_restart),
         TEST(a_rollout_names_its_node_and_may_come_late_and_often),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -193,10 +193,10 @@ static void end(struct whole *whole, enum ledger_status status, const char *note
 // `unrun`: why the rest is not begun.
 static enum ledger_status status_of(const struct whole *whole, enum ledger_status unrun)
 {
-    if (whole->rollout.failed_count)
-        return LEDGER_FAILED;
     if (whole->count && whole->rollout.ok_count == whole->count)
         return LEDGER_OK;
+    if (whole->rollout.failed_count || known_last_ended(known_find(&whole->job->known, &whole->key)))
+        return LEDGER_FAILED; // as it was when it stopped: an outcome never falls
     return whole->rest_count || !whole->rollout.unrun ? unrun : whole->rollout.unrun;
 }
 

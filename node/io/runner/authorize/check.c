@@ -254,9 +254,6 @@ static int judge_busy(struct check *check)
     size_t most = definition_parallel_count(&check->definition) * check_part_count(check);
     if (live >= most)
         return check_deny(check, "busy: %zu of at most %zu of its runs are going on here", live, most);
-    if (check->definition.parts.kind == PARTS_NODES &&
-        processes_has_live_due(processes, &check->job_hash, check->start))
-        return check_deny(check, "busy: another part of this due time is going on here");
     return 0;
 }
 

@@ -81,18 +81,6 @@ size_t processes_count_live(const struct processes *processes, const struct hash
     return count;
 }
 
-bool processes_has_live_due(const struct processes *processes, const struct hash *job,
-                            const struct frame_start *start)
-{
-    for (const struct processes_run *run = processes->by_job[job->b[0]]; run; run = run->next_by_job) {
-        const struct frame_start *other = &run->frame.start;
-        if (hash_equal(&run->job, job) && other->trigger == start->trigger &&
-            other->due_ms == start->due_ms && hash_equal(&other->cause_record, &start->cause_record))
-            return true;
-    }
-    return false;
-}
-
 static void add_pid(struct processes *processes, struct processes_run *run)
 {
     struct processes_run **by_pid = &processes->by_pid[slot_of_pid(run->pid)];

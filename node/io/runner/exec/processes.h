@@ -89,9 +89,6 @@ void processes_deinit(struct processes *processes); // closes pipes and house; s
 struct processes_run *processes_find(const struct processes *processes, const struct run_id *id);
 struct processes_run *processes_find_pid(const struct processes *processes, pid_t pid);
 size_t processes_count_live(const struct processes *processes, const struct hash *job);
-// Is one of them for the same due time as `start`, whichever part or attempt?
-bool processes_has_live_due(const struct processes *processes, const struct hash *job,
-                            const struct frame_start *start);
 
 // A copy of `run` is kept; its descriptors are taken over.
 struct processes_run *processes_add(struct processes *processes, const struct processes_run *run);
