@@ -151,6 +151,16 @@ static struct table_job *find_or_add_job(struct table *table, const struct table
     return job;
 }
 
+// While thousands come, others ask again and again what is here (table_live).
+static void list(struct table *table, const struct table_record *record)
+{
+    if (!table->listed || table->listed_count >= table->live.count)
+        return;
+    *APPEND(table->listed, table->listed_count, table->listed_capacity) =
+        (struct reconcile_item){record->stamp, record->id.hash};
+    fingerprint_add(&table->listed_sum, &record->id.hash);
+}
+
 static int add_to_job(struct table *table, struct table_record *record, const struct table_job_key *key)
 {
     struct table_job *job = find_or_add_job(table, key);
@@ -166,7 +176,10 @@ static int add_to_job(struct table *table, struct table_record *record, const st
     const struct table_record *kept = table_find_record(table, &id);
     if (kept && kept->kind == TABLE_RECORD_DEFINITION)
         mark_job(table, job); // one that is superseded had its due times too
-    return kept && kept->is_live ? 0 : TABLE_SUPERSEDED;
+    if (!kept || !kept->is_live)
+        return TABLE_SUPERSEDED;
+    list(table, kept);
+    return 0;
 }
 
 // --- judging -----------------------------------------------------------------

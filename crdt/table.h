@@ -42,8 +42,9 @@ struct table {
     size_t dropped_count, dropped_capacity;
     struct table_job_cache *decoded; // owned; asking fills it
     struct reconcile_item *listed;   // table_live, when it was last asked for
-    size_t listed_count;
-    uint64_t listed_generation;
+    size_t listed_count, listed_capacity;
+    size_t sorted_count;           // of them; the others came since
+    struct fingerprint listed_sum; // `live`, unless something else happened than that they came
 };
 
 enum {

@@ -2,6 +2,7 @@
 #include "crdt/table.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 struct table_job *table_find_job(const struct table *table, const char *namespace_name, const char *name)
 {
@@ -67,21 +68,42 @@ struct hash table_fingerprint(const struct table *table)
     return fingerprint_hash(&table->live);
 }
 
+static void list_anew(struct table *table)
+{
+    free(table->listed);
+    table->listed_capacity = (size_t)table->live.count + 1;
+    table->listed = base_alloc(table->listed_capacity, sizeof *table->listed);
+    table->listed_count = table->sorted_count = 0;
+    for (const struct table_record *record = tree_find_first(&table->records); record;
+         record = tree_find_after(&table->records, &record->id))
+        if (record->is_live)
+            table->listed[table->listed_count++] = (struct reconcile_item){record->stamp, record->id.hash};
+    table->listed_sum = table->live;
+}
+
+// What came is mostly the newest, and stays where it is.
+static void sort_listed(struct table *table)
+{
+    struct reconcile_item *items = table->listed;
+    size_t old = table->sorted_count, count = table->listed_count - old;
+    qsort(items + old, count, sizeof *items, reconcile_item_compare);
+    table->sorted_count = table->listed_count;
+    if (!old || !count)
+        return;
+    struct reconcile_item *came = base_copy(items + old, count * sizeof *items);
+    for (size_t at = old + count; count;) {
+        bool is_old_later = old && reconcile_item_compare(&items[old - 1], &came[count - 1]) > 0;
+        items[--at] = is_old_later ? items[--old] : came[--count];
+    }
+    free(came);
+}
+
 struct reconcile_view table_live(struct table *table)
 {
-    if (!table->listed || table->listed_generation != table->generation) {
-        free(table->listed);
-        table->listed = base_alloc((size_t)table->live.count + 1, sizeof *table->listed);
-        table->listed_count = 0;
-        for (const struct table_record *record = tree_find_first(&table->records); record;
-             record = tree_find_after(&table->records, &record->id))
-            if (record->is_live)
-                table->listed[table->listed_count++] =
-                    (struct reconcile_item){record->stamp, record->id.hash};
-        assert(table->listed_count == table->live.count);
-        qsort(table->listed, table->listed_count, sizeof *table->listed, reconcile_item_compare);
-        table->listed_generation = table->generation;
-    }
+    if (!table->listed || memcmp(&table->listed_sum, &table->live, sizeof table->live) != 0)
+        list_anew(table);
+    assert(table->listed_count == table->live.count);
+    sort_listed(table);
     return (struct reconcile_view){table->listed, table->listed_count};
 }
 

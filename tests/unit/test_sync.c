@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -168,6 +169,26 @@ static void who_is_sent_a_table_asks_nobody_else_for_it(void **state)
     assert_int_not_equal(support_room_count_said(room, &other, MESSAGE_RECONCILE), 0);
 }
 
+// The list is made anew in memory of its exact size; one that was added to has doubled.
+static void what_comes_is_merged_into_the_live_list(void **state)
+{
+    (void)state;
+    char name[NAME_ROOM];
+    (void)table_live(&room->self.table);
+    for (int i = 0; i < 40; i++) {
+        snprintf(name, sizeof name, "job-%d", i);
+        support_room_take(
+            room, support_define(&room->paper, &room->paper.alice, name, 1, (uint64_t)(1 + i * 17 % 11)));
+        if (i % 3)
+            continue;
+        struct reconcile_view view = table_live(&room->self.table);
+        assert_int_equal(view.count, i + 1);
+        for (size_t k = 1; k < view.count; k++)
+            assert_true(reconcile_item_compare(&view.items[k - 1], &view.items[k]) < 0);
+    }
+    assert_int_equal(room->self.table.listed_capacity, 64);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +200,7 @@ int main(void)
         SUPPORT_ROOM_TEST(tables_that_differ_are_repaired_with_what_is_missing),
         SUPPORT_ROOM_TEST(of_members_only_those_are_told_that_the_asker_lacks),
         SUPPORT_ROOM_TEST(who_is_sent_a_table_asks_nobody_else_for_it),
+        SUPPORT_ROOM_TEST(what_comes_is_merged_into_the_live_list),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
