@@ -374,6 +374,7 @@ static void keep_job(struct core *core, struct job *job)
     stall_tick(&core->schedule, job);
     schedule_expire(&core->schedule, job);
     whole_advance(&core->schedule, job);
+    schedule_show(&core->schedule, job);
     barred_tick(&core->schedule, job);
     jobs_tick(&core->intake, job);
     struct table_job *row = job->is_paused ? jobs_row(&core->jobs, job->name) : NULL;
@@ -554,7 +555,8 @@ static void tick(struct core *core)
     clock_follow(&core->intake);
     if (core->self.clock.is_over)
         return;
-    schedule_run_due(&core->schedule);
+    if (!core->self.effort.is_brief)
+        core->has_jobs_due = schedule_run_due(&core->schedule);
     run_events_tick(&core->schedule);
     coalesce_tick(&core->runs);
     told_tick(&core->api);
@@ -563,12 +565,20 @@ static void tick(struct core *core)
     dependency_trigger_tick(&core->schedule);
     if (core->self.now_ms >= core->housekeeping_ms)
         keep_house(core);
-    else if (core->house.left_count)
+    else if (core->house.left_count && !core->self.effort.is_brief)
         keep_jobs(core);
-    else if (core->self.table.pruning)
+    else if (core->self.table.pruning && !core->self.effort.is_brief)
         prune(core);
     groups_tick(&core->groups);
     dispatch_run(&core->schedule);
+}
+
+// What is too much for one step goes on at deadlines alone, of which a turn of the loop has one or two. It
+// has hundreds of other events: did each take its share, a ping would wait for seconds.
+static bool has_backlog(const struct core *core)
+{
+    return core->has_jobs_due || owner_has_work(&core->jobs) || core->house.left_count ||
+           core->self.table.pruning;
 }
 
 void core_step(struct core *core, const struct event *event)
@@ -576,7 +586,7 @@ void core_step(struct core *core, const struct event *event)
     assert(core->self.is_booted || event->kind == EVENT_BOOT);
     if (core->self.clock.has_ended)
         return;
-    core->self.effort = (struct effort){0};
+    core->self.effort = (struct effort){.is_brief = event->kind != EVENT_DEADLINE && has_backlog(core)};
     core->self.now_ms = event->now_ms;
     core->self.boottime_ns = event->boottime_ns;
     clock_advance(&core->intake, event->wall_ms);
@@ -610,7 +620,7 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_now_ms = MIN_OF(fleet_deadline_ms(core), discovery_deadline_ms(&core->net));
     if (!core->self.is_ready) // nothing of the following is looked after yet
         return;
-    if (core->house.left_count || core->self.table.pruning || ends_has_news(&core->causes))
+    if (has_backlog(core) || ends_has_news(&core->causes))
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);
     *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(core->housekeeping_ms, runs_deadline_ms(&core->runs)));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.look_ms, core->self.now_ms));

@@ -35,6 +35,7 @@ struct core {
 
     struct frame *early; // owned: what the runner said about runs before the disk was read
     size_t early_count, early_capacity;
+    bool has_jobs_due;        // more than the last step could wake
     uint64_t housekeeping_ms; // monotonic: when next
     struct core_house {
         size_t left_count;  // jobs not looked after yet this time

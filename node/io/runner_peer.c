@@ -2,6 +2,8 @@
 
 #include <unistd.h>
 
+enum { TURN_FRAME_COUNT = 256 }; // then others are heard, however much the runner has to say
+
 static void watch(struct runner_peer *peer);
 
 static void lose(struct runner_peer *peer, const char *why)
@@ -28,7 +30,7 @@ static void deliver(struct runner_peer *peer, const struct link_delivery *delive
 static void receive(struct runner_peer *peer)
 {
     struct link_delivery delivery;
-    while (peer->is_reading && !peer->is_lost) {
+    for (int count = 0; count < TURN_FRAME_COUNT && peer->is_reading && !peer->is_lost; count++) {
         int outcome = link_receive(&peer->link, &delivery);
         if (outcome == LINK_EMPTY)
             return;

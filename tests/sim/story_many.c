@@ -186,6 +186,41 @@ static void any_of_a_hundred_tells_all_runs_and_whether_somebody_was_left_out(vo
     story_end(sim);
 }
 
+// Jobs that are to be woken, ranked, or looked after.
+static size_t count_backlog(const struct core *core, size_t out[3])
+{
+    out[0] = 0;
+    for (size_t i = 0; i < core->jobs.due.count; i++)
+        out[0] += core->jobs.due.entries[i].due_ms <= core->self.wall_ms;
+    out[1] = core->jobs.owners.end - core->jobs.owners.next;
+    out[2] = core->house.left_count;
+    return out[0] + out[1] + out[2];
+}
+
+// A turn of the loop has hundreds of events, and one look at the pings.
+static void what_is_too_much_for_a_step_goes_on_at_deadlines_alone(void **state)
+{
+    size_t count = 3000, before[3], after[3];
+    struct sim *sim = story_begin(1, 1, "2026-09-22 10:00:00");
+    struct core *core = sim->nodes[0]->core;
+    (void)state;
+    story_define_many(sim->nodes[0], count);
+    (void)wait_for(sim, story_all_are_owned, &count);
+    for (size_t i = 0; i < count; i++)
+        heap_set(&core->jobs.due, core->jobs.items[i]->index, core->self.wall_ms);
+    core->housekeeping_ms = 0;
+    fleet_dirty(&core->fleet);
+    sim_node_step(sim->nodes[0], &(struct event){.kind = EVENT_DEADLINE});
+    (void)count_backlog(core, before);
+    assert_true(before[0] && before[1] && before[2]);
+    sim_node_step(sim->nodes[0], &(struct event){.kind = EVENT_STORED});
+    (void)count_backlog(core, after);
+    assert_memory_equal(before, after, sizeof before);
+    sim_run(sim, 10);
+    assert_int_equal(count_backlog(core, after), 0);
+    story_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -195,6 +230,7 @@ int main(void)
         cmocka_unit_test(two_thousand_jobs_given_to_one_of_twenty_are_soon_at_all),
         cmocka_unit_test(thousands_of_jobs_are_listed_in_many_steps),
         cmocka_unit_test(any_of_a_hundred_tells_all_runs_and_whether_somebody_was_left_out),
+        cmocka_unit_test(what_is_too_much_for_a_step_goes_on_at_deadlines_alone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

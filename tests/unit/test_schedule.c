@@ -231,6 +231,35 @@ static void what_was_claimed_for_an_old_schedule_is_skipped(void **state)
     assert_int_equal(room->ledger.writer.verdicts[0].status, LEDGER_SKIPPED);
 }
 
+static size_t count_shown(void)
+{
+    size_t count = 0;
+    while (support_room_next_frame(room, FRAME_RECORD))
+        count++;
+    return count;
+}
+
+static void of_a_flood_of_definitions_the_runner_is_shown_a_part_each_second(void **state)
+{
+    (void)state;
+    struct job *late[2];
+    char name[16];
+    for (int i = 0; i < SCHEDULE_SHOWN_COUNT_MAX + 2; i++) {
+        snprintf(name, sizeof name, "job-%d", i);
+        const struct definition definition = support_definition(name);
+        late[i % 2] = support_room_job(room, &definition);
+        schedule_order(&room->schedule, late[i % 2], &(struct hash){{7}}, 0);
+    }
+    assert_int_equal(count_shown(), SCHEDULE_SHOWN_COUNT_MAX);
+    wake_at(late[0], 0); // who starts is shown at once
+    schedule_show(&room->schedule, late[1]);
+    assert_int_equal(count_shown(), 1);
+    support_room_pass(room, SECOND_MS);
+    schedule_show(&room->schedule, late[0]);
+    schedule_show(&room->schedule, late[1]);
+    assert_int_equal(count_shown(), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -245,6 +274,7 @@ int main(void)
         SUPPORT_ROOM_TEST(an_order_starts_once_however_often_it_is_told),
         SUPPORT_ROOM_TEST(to_cancel_spares_what_is_not_due_yet),
         SUPPORT_ROOM_TEST(what_was_claimed_for_an_old_schedule_is_skipped),
+        SUPPORT_ROOM_TEST(of_a_flood_of_definitions_the_runner_is_shown_a_part_each_second),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

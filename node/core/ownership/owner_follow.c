@@ -138,7 +138,7 @@ void owner_all(struct takeovers *takeovers)
 void owner_work(struct takeovers *takeovers)
 {
     struct owners *owners = &takeovers->jobs->owners;
-    while (takeovers->self->is_ready && owners->next < owners->end &&
+    while (takeovers->self->is_ready && !takeovers->self->effort.is_brief && owners->next < owners->end &&
            takeovers->self->effort.scores < OWNER_STEP_SCORES) {
         struct job *job = takeovers->jobs->by_index[owners->line[owners->next++]];
         if (!job || !job->is_in_line)

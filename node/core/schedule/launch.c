@@ -10,9 +10,17 @@
 #include "node/core/schedule/ending.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/outbox.h"
+#include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
 #include "proto/frame.h"
 #include "proto/ids.h"
+
+void launch_show(struct schedule *schedule, struct job *job)
+{
+    if (!job->is_shown)
+        runner_feed_record(schedule->self, &job->definition_id);
+    job->is_shown = true;
+}
 
 void launch_again(struct schedule *schedule, struct run *run)
 {
@@ -56,6 +64,7 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
         run->start.cause = FRAME_BACKFILL;
     if (known_has_happened(&run->key))
         (void)cause_describe(schedule->causes, job, &run->key, &run->start);
+    launch_show(schedule, job);
     launch_again(schedule, run);
     return run;
 }

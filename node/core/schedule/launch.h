@@ -14,5 +14,7 @@ struct schedule;
 struct run *launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 // The same START once more, as run->start says now.
 void launch_again(struct schedule *schedule, struct run *run);
+// The runner is shown the job's definition, unless it has seen one.
+void launch_show(struct schedule *schedule, struct job *job);
 
 #endif

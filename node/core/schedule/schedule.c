@@ -26,17 +26,18 @@
 
 #include <stdio.h>
 
-void schedule_run_due(struct schedule *schedule)
+bool schedule_run_due(struct schedule *schedule)
 {
     struct heap_entry first;
     for (int i = 0; i < SCHEDULE_STEP_JOBS; i++) {
         if (!heap_first(&schedule->jobs->due, &first) || first.due_ms > schedule->self->wall_ms)
-            return;
+            return false;
         struct job *job = schedule->jobs->by_index[first.index];
         assert(job); // who is forgotten leaves the heap
         heap_remove(&schedule->jobs->due, first.index);
         schedule_wake(schedule, job);
     }
+    return true;
 }
 
 // One claim for `count` due times from first_ms on, step_ms apart, and as many starts in waiting.

@@ -39,8 +39,9 @@ struct self_pause_reading;
 enum {
     SCHEDULE_AHEAD_MS = 2000,              // a claim is written this long before its due time
     SCHEDULE_LATE_MS = START_TIME_LATE_MS, // a start later than this needs catch_up
-    SCHEDULE_STEP_JOBS = 1024, // woken in one step, so that the others hear of this node meanwhile
-    SCHEDULE_QUEUE_MAX = 256,  // due times of one job in waiting; beyond it they are skipped, or missed
+    SCHEDULE_STEP_JOBS = 1024,       // woken in one step, so that the others hear of this node meanwhile
+    SCHEDULE_SHOWN_COUNT_MAX = 4096, // definitions a second that the runner is shown before it needs them
+    SCHEDULE_QUEUE_MAX = 256,        // due times of one job in waiting; beyond it they are skipped, or missed
 };
 
 struct schedule {
@@ -58,6 +59,8 @@ struct schedule {
     struct handover handover;
     struct self_pause_reading *readings; // owned, by query
     size_t reading_count, reading_capacity;
+    uint64_t shown_until_ms; // monotonic: the second in which
+    size_t shown_count;      // so many definitions were shown
 };
 
 bool schedule_can_run(const struct schedule *schedule, const struct job *job); // here, whoever owns it
@@ -81,8 +84,8 @@ bool schedule_waits_for_nothing(const struct schedule *schedule, const struct jo
 bool schedule_is_too_late(const struct schedule *schedule, const struct job *job, const struct known_key *key,
                           enum frame_cause cause, uint32_t attempt);
 
-// Wakes the jobs whose time has come; those beyond SCHEDULE_STEP_JOBS stay due for the next step.
-void schedule_run_due(struct schedule *schedule);
+// Wakes the jobs whose time has come. True: they were SCHEDULE_STEP_JOBS, and any others stay due.
+bool schedule_run_due(struct schedule *schedule);
 // Something about the job changed: decide anew when it wants to be woken. What is due by now starts at the
 // end of this step, so that a pause that came along with the definition is known by then.
 void schedule_job(struct schedule *schedule, struct job *job);
@@ -121,7 +124,10 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
 // Of this node, in the id of the run that waits. Whoever hands one over goes by the one that was spoken.
 uint64_t schedule_generation(const struct schedule *schedule, const struct job *job,
                              const struct known_key *key);
-// Writes it, and shows the runner the job's definition in time for the start, if it has not seen it.
+// Shows the runner the definition of a job that has something in waiting, if it has not seen it. Of a flood
+// most are left for a later call, or for their start: it would have to read them all before the first START.
+void schedule_show(struct schedule *schedule, struct job *job);
+// Writes it, and shows the definition likewise.
 void schedule_write_claim(struct schedule *schedule, struct job *job, const struct ledger_claim *claim);
 // Due times of the slot in (decided, until] get the status and the reason of `shape`; the cursor follows. How
 // many there were.

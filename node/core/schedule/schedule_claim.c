@@ -7,7 +7,7 @@
 #include "node/core/ledger/occurrence.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce.h"
-#include "node/core/self/runner_feed.h"
+#include "node/core/schedule/launch.h"
 #include "node/core/self/self.h"
 
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
@@ -46,12 +46,28 @@ uint64_t schedule_generation(const struct schedule *schedule, const struct job *
     return told ? told->generation : schedule->self->generation;
 }
 
+static void show(struct schedule *schedule, struct job *job)
+{
+    if (schedule->self->now_ms >= schedule->shown_until_ms) {
+        schedule->shown_until_ms = schedule->self->now_ms + 1000;
+        schedule->shown_count = 0;
+    }
+    if (job->is_shown || schedule->shown_count == SCHEDULE_SHOWN_COUNT_MAX)
+        return;
+    schedule->shown_count++;
+    launch_show(schedule, job);
+}
+
+void schedule_show(struct schedule *schedule, struct job *job)
+{
+    if (job->pending_count)
+        show(schedule, job);
+}
+
 void schedule_write_claim(struct schedule *schedule, struct job *job, const struct ledger_claim *claim)
 {
     ledger_writer_claim(schedule->ledger, job, claim);
-    if (!job->is_shown)
-        runner_feed_record(schedule->self, &job->definition_id);
-    job->is_shown = true;
+    show(schedule, job);
 }
 
 struct known_key schedule_key(const struct schedule *schedule, const struct job *job,

@@ -67,6 +67,7 @@ struct self {
     struct effort {          // of the present step; the simulator knows what is too much
         uint64_t scores;     // of a job and a node
         uint64_t signatures; // of others, verified
+        bool is_brief;       // it goes on with nothing that earlier steps had to leave (core.c)
     } effort;
 };
 
