@@ -512,6 +512,7 @@ static void step(struct core *core, const struct event *event)
         return;
     case EVENT_STREAM_DRAINED:
         links_drained(&core->net, event->is.stream.stream);
+        replication_drained(&core->ledger);
         return;
     case EVENT_STREAM_CLOSED:
         links_closed(core, event->is.stream.stream);
@@ -627,6 +628,8 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_now_ms = MIN_OF(*ret_now_ms, groups_deadline_ms(&core->groups));
     *ret_now_ms = MIN_OF(*ret_now_ms, causes_deadline_ms(&core->causes));
     *ret_now_ms = MIN_OF(*ret_now_ms, coalesce_deadline_ms(&core->runs));
+    if (core->takeovers.resume_ms)
+        *ret_now_ms = MIN_OF(*ret_now_ms, core->takeovers.resume_ms);
     for (size_t i = 0; i < core->answers.count; i++)
         if (core->answers.items[i]->poll_ms)
             *ret_now_ms = MIN_OF(*ret_now_ms, core->answers.items[i]->poll_ms);

@@ -1,5 +1,6 @@
 // test_replication.c - a record written here is offered to all that keep its jobs until each of them has it.
 #include "node/core/replication/replication.h"
+#include "node/core/transport/links.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -184,6 +185,41 @@ static void of_too_many_the_oldest_is_left_to_later_comparisons(void **state)
     assert_true(room->ledger.anti_entropy.is_wanted);
 }
 
+static void write_large(enum envelope_kind kind, uint8_t number)
+{
+    static uint8_t envelope[LINKS_FLOOD_BYTES / 16];
+    const struct effect_write write = {.kind = EFFECT_WRITE_LEDGER, .class = EFFECT_WRITE_MUST};
+    envelope[0] = (uint8_t)kind;
+    (void)outbox_write(&room->self.outbox, &write);
+    replication_record(&room->ledger, &(struct hash){{number}}, bytes_of(envelope, sizeof envelope), &backup,
+                       1);
+}
+
+// All at once broke the link, and all again the next one.
+static void a_flood_of_claims_goes_out_as_the_link_takes_it(void **state)
+{
+    (void)state;
+    const struct node_id other = support_room_meet(room, OTHER, NULL);
+    (void)any_job();
+    for (uint8_t i = 0; i < 200; i++)
+        write_large(ENVELOPE_CLAIM, i);
+    assert_int_equal(count_told(&other), 16);
+    write_large(ENVELOPE_RESULT, 200);
+    replication_connected(&room->ledger, &other);
+    assert_int_equal(count_told(&other), 16 + 2); // the result, twice
+    struct link *link = links_find_node(&room->net, &other);
+    const struct replication_item *items = room->ledger.replication.items;
+    buffer_clear(&link->waiting);
+    link->is_open = true;
+    link->unread_size = LINKS_FLOOD_BYTES;
+    replication_drained(&room->ledger);
+    assert_true(items[0].holders[0].is_put_off && items[199].holders[0].is_put_off);
+    link->is_open = false;
+    link->unread_size = 0;
+    replication_connected(&room->ledger, &other);
+    assert_true(!items[15].holders[0].is_put_off && items[16].holders[0].is_put_off);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -196,6 +232,7 @@ int main(void)
         SUPPORT_ROOM_TEST(a_record_is_offered_once_to_whom_it_concerns_twice),
         SUPPORT_ROOM_TEST(what_became_durable_at_once_is_acknowledged_in_one_message),
         SUPPORT_ROOM_TEST(of_too_many_the_oldest_is_left_to_later_comparisons),
+        SUPPORT_ROOM_TEST(a_flood_of_claims_goes_out_as_the_link_takes_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

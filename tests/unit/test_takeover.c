@@ -1,4 +1,6 @@
 // test_takeover.c - becoming the owner of a job: who is asked, what is promised, and when it is enough.
+#include "gossip/gossip.h"
+#include "gossip/members.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/schedule/launch.h"
 #include "proto/arena.h"
@@ -6,6 +8,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -329,6 +332,68 @@ static void jobs_that_each_node_runs_are_taken_by_nobody(void **state)
     assert_false(takeover_asked(&room->takeovers, &other, bytes_of_text("nonsense")));
 }
 
+static size_t count_asked(void)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < room->jobs.count; i++)
+        count += room->jobs.items[i]->asked_count && room->jobs.items[i]->asked[0].sent;
+    return count;
+}
+
+static void a_node_is_asked_about_more_jobs_as_it_answers(void **state)
+{
+    (void)state;
+    char name[16];
+    take();
+    for (int i = 0; i < TAKEOVER_UNANSWERED_MAX + 2; i++) {
+        snprintf(name, sizeof name, "job-%d", i);
+        const struct definition definition = support_definition(name);
+        struct job *more = support_room_job(room, &definition);
+        more->tenure.role = TENURE_NOT_MINE;
+        takeover_start(&room->takeovers, more);
+    }
+    takeover_flush(&room->takeovers);
+    assert_int_equal(count_asked(), TAKEOVER_UNANSWERED_MAX);
+    const struct message_taken_job answer = promise();
+    hear(&other, &answer);
+    assert_int_equal(count_asked(), TAKEOVER_UNANSWERED_MAX - 1);
+    support_room_pass(room, TAKEOVER_GATHER_MS);
+    takeover_flush(&room->takeovers);
+    assert_int_equal(count_asked(), TAKEOVER_UNANSWERED_MAX);
+    support_room_pass(room,
+                      TAKEOVER_AGAIN_MS); // it is silent about those: the others are not held up for ever
+    takeover_flush(&room->takeovers);
+    assert_int_equal(count_asked(), TAKEOVER_UNANSWERED_MAX + 2);
+    assert_int_equal(room->takeovers.resume_ms, 0);
+}
+
+static void a_taker_is_not_handed_the_claims_that_it_has_in_mind(void **state)
+{
+    (void)state;
+    struct message_take_job asked = {
+        .job = "main/backup", .life = 1, .epoch_number = 2, .decided_ms = SUPPORT_WALL_MS, .open_count = 1};
+    struct event_row row = {.kind = EVENT_ROW_CLAIM, .envelope = bytes_of_text("claim"), .signer = other};
+    struct buffer body = {0};
+    asked.open[0] = (struct message_stretch){SUPPORT_WALL_MS, SUPPORT_WALL_MS};
+    message_take_encode(&asked, 1, &body);
+    assert_true(takeover_asked(&room->takeovers, &other, buffer_view(&body)));
+    buffer_deinit(&body);
+    const struct takeover_answer *answer = room->takeovers.answers[0];
+    row.is.claim =
+        (struct ledger_claim){.occurrence.due_ms = SUPPORT_WALL_MS,
+                              .count = 1,
+                              .executor_generation = gossip_find(room->fleet.gossip, &other)->generation};
+    struct event_row rows[] = {row, row, row, row};
+    rows[1].is.claim.executor_generation++;
+    rows[2].is.claim.occurrence.due_ms++;
+    rows[3].signer = room->self.id;
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        rows[i].record.b[0] = (uint8_t)i;
+        assert_true(takeover_row(&room->takeovers, answer->first_query, &rows[i]));
+        assert_int_equal(answer->records.count, i);
+    }
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
 
 int main(void)
@@ -348,6 +413,8 @@ int main(void)
         TEST(a_question_that_comes_before_its_definition_waits_for_it),
         TEST(a_job_whose_records_do_not_fit_is_not_answered),
         TEST(jobs_that_each_node_runs_are_taken_by_nobody),
+        TEST(a_node_is_asked_about_more_jobs_as_it_answers),
+        TEST(a_taker_is_not_handed_the_claims_that_it_has_in_mind),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -296,13 +296,21 @@ static uint64_t number_for(const struct job *job, const struct jobs_asked *asked
     return asked->step ? asked->step : job->tenure.epoch.number;
 }
 
-// Asks one node about all jobs in the line about which it has not been asked yet. `from` is the first of
+// About how many more jobs it may be asked. What it has long been silent about it will not answer.
+static size_t room_at(const struct takeovers *takeovers, const struct node_id *id)
+{
+    const struct link *link = links_find_node(takeovers->net, id);
+    bool is_busy = link && takeovers->self->now_ms < link->taken_ms + TAKEOVER_AGAIN_MS;
+    return TAKEOVER_UNANSWERED_MAX - (is_busy ? link->take_count : 0);
+}
+
+// Asks one node about the jobs in the line about which it has not been asked yet. `from` is the first of
 // them.
 static void ask_node(struct takeovers *takeovers, size_t from, const struct node_id *to)
 {
     struct message_take_job *items = NULL;
-    size_t count = 0, capacity = 0;
-    for (size_t i = from; i < takeovers->unsent_count; i++) {
+    size_t count = 0, capacity = 0, room = room_at(takeovers, to);
+    for (size_t i = from; i < takeovers->unsent_count && count < room; i++) {
         const struct job *job = takeovers->jobs->by_index[takeovers->unsent[i]];
         struct jobs_asked *asked = find_unsent(takeovers, job, to);
         if (!asked)
@@ -313,6 +321,21 @@ static void ask_node(struct takeovers *takeovers, size_t from, const struct node
     assert(count > 0);
     send_takes(takeovers, to, items, count);
     free(items);
+    struct link *link = links_find_node(takeovers->net, to);
+    if (!link)
+        return;
+    if (room == TAKEOVER_UNANSWERED_MAX)
+        link->taken_ms = takeovers->self->now_ms;
+    link->take_count = TAKEOVER_UNANSWERED_MAX - room + count;
+}
+
+// False: somebody is still to be asked about the job in this place of the line.
+static bool ask_all(struct takeovers *takeovers, size_t at, const struct job *job)
+{
+    for (size_t i = 0; job && i < job->asked_count; i++)
+        if (find_unsent(takeovers, job, &job->asked[i].id) && room_at(takeovers, &job->asked[i].id))
+            ask_node(takeovers, at, &job->asked[i].id);
+    return !find_unsent(takeovers, job, NULL);
 }
 
 static void look_at_waiting(struct takeovers *takeovers)
@@ -326,6 +349,8 @@ static void look_at_waiting(struct takeovers *takeovers)
 // For more jobs to ask about; and while thousands of new ones go round, for the others to have them.
 static bool may_wait(const struct takeovers *takeovers)
 {
+    if (takeovers->resume_ms)
+        return takeovers->self->now_ms < takeovers->resume_ms;
     if (gossip_is_flooded(takeovers->fleet->gossip) && !takeovers->is_urgent)
         return takeovers->self->now_ms < takeovers->flush_ms + TAKEOVER_AGAIN_MS;
     return owner_has_work(takeovers->jobs) && takeovers->self->now_ms < takeovers->flush_ms;
@@ -337,17 +362,16 @@ void takeover_flush(struct takeovers *takeovers)
         look_at_waiting(takeovers);
     if (!takeovers->unsent_count || may_wait(takeovers))
         return;
+    size_t kept = 0;
     for (size_t i = 0; i < takeovers->unsent_count; i++) {
         struct job *job = takeovers->jobs->by_index[takeovers->unsent[i]];
-        struct jobs_asked *asked;
-        while ((asked = find_unsent(takeovers, job, NULL))) {
-            const struct node_id to = asked->id;
-            ask_node(takeovers, i, &to);
-        }
-        if (job)
+        if (!ask_all(takeovers, i, job))
+            takeovers->unsent[kept++] = takeovers->unsent[i];
+        else if (job)
             job->has_unsent = false;
     }
-    takeovers->unsent_count = 0;
+    takeovers->unsent_count = kept;
+    takeovers->resume_ms = kept ? takeovers->self->now_ms + TAKEOVER_GATHER_MS : 0;
     takeovers->is_urgent = false;
 }
 
@@ -467,6 +491,12 @@ bool takeover_answered(struct takeovers *takeovers, const struct node_id *from, 
     bool is_well_formed = message_taken_decode(body, &arena, &taken) == 0;
     for (size_t i = 0; is_well_formed && i < taken.count; i++)
         answered(takeovers, from, &taken.jobs[i]);
+    struct link *link = links_find_node(takeovers->net, from);
+    if (is_well_formed && link) {
+        link->take_count = TAKEOVER_UNANSWERED_MAX - room_at(takeovers, from);
+        link->take_count -= MIN_OF(link->take_count, taken.count);
+        link->taken_ms = takeovers->self->now_ms;
+    }
     arena_deinit(&arena);
     return is_well_formed;
 }

@@ -64,6 +64,7 @@ enum {
     TAKEOVER_AGAIN_MS = 1000,             // an unanswered question is repeated
     TAKEOVER_SILENT_TRIES = 60,           // questions in vain before a person is told
     TAKEOVER_GATHER_MS = 100,             // questions about many jobs go together: so long they wait for more
+    TAKEOVER_UNANSWERED_MAX = 4096,       // jobs that one node is asked about; others wait for its answers
     TAKEOVER_ROUND_MAX = 4,               // times that a job is asked about again because of the answers
     TAKEOVER_HISTORY_MS = 15 * 60 * 1000, // what has ended is handed over no further back
     TAKEOVER_HISTORY_SIZE_MAX = 1024 * 1024,
@@ -143,6 +144,8 @@ struct takeovers {
     size_t unsent_count, unsent_capacity;
     bool is_urgent;    // one of them has had an owner before
     uint64_t flush_ms; // monotonic: they are asked at the latest then, however many jobs are still in line
+    uint64_t
+        resume_ms; // monotonic: some wait for answers to others, and nobody is asked until then; 0: none do
 };
 
 void takeovers_deinit(struct takeovers *takeovers);

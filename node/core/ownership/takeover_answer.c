@@ -3,11 +3,13 @@
 #include "crdt/table.h"
 #include "crdt/table_job.h"
 #include "gossip/gossip.h"
+#include "gossip/members.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/ledger/known.h"
+#include "node/core/ledger/row.h"
 #include "node/core/ledger/streak.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/provisional.h"
@@ -414,6 +416,21 @@ static void add_record(struct takeover_answer *answer, const struct event_row *r
     answer->records_size += row->envelope.size;
 }
 
+// This very process of the taker claimed it, and has said that it is open. One record has the claims of 64
+// jobs: with a queue of thousands, each answer would be filled with what the taker knows.
+static bool is_known_there(const struct takeovers *takeovers, const struct takeover_answer *answer,
+                           const struct message_take_job *asked, const struct event_row *row)
+{
+    if (row->kind != EVENT_ROW_CLAIM || !node_id_equal(&row->signer, &answer->to))
+        return false;
+    const struct members_node *taker = gossip_find(takeovers->fleet->gossip, &answer->to);
+    const struct message_stretch claimed = {.first_ms = row->is.claim.occurrence.due_ms,
+                                            .last_ms = row_last_due_ms(row)};
+    return taker && taker->generation == row->is.claim.executor_generation &&
+           hash_is_zero(&row->is.claim.occurrence.cause) &&
+           is_within(&claimed, asked->open, asked->open_count);
+}
+
 bool takeover_row(struct takeovers *takeovers, uint64_t number, const struct event_row *row)
 {
     struct takeover_query query;
@@ -427,6 +444,7 @@ bool takeover_row(struct takeovers *takeovers, uint64_t number, const struct eve
     bool is_its_own = query.is_history && node_id_equal(&row->signer, &answer->to);
     bool is_too_much = query.is_history && answer->history_size + size > TAKEOVER_HISTORY_SIZE_MAX;
     if (!size || is_its_own || is_too_much || tree_find(&answer->records, &row->record) ||
+        is_known_there(takeovers, answer, &answer->items[query.item].asked, row) ||
         !has_room(answer, &query, size))
         return true;
     if (query.is_history)

@@ -7,6 +7,7 @@
 #include "node/core/replication/ledger.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
+#include "proto/envelope.h"
 #include "proto/message.h"
 #include "proto/sorted.h"
 
@@ -99,16 +100,34 @@ bool replication_send(struct ledger *ledger, const struct node_id *to, const str
     return is_sent;
 }
 
+static struct replication_holder *find_holder(const struct replication_item *item, const struct node_id *id)
+{
+    for (size_t i = 0; i < item->holder_count; i++)
+        if (node_id_equal(&item->holders[i].id, id))
+            return &item->holders[i];
+    return NULL;
+}
+
+// Results are never put off: they come no faster than runs end, and who takes a job must have them before the
+// answer that says what still runs.
+static void offer(struct ledger *ledger, const struct replication_item *item,
+                  struct replication_holder *holder)
+{
+    struct bytes envelope = buffer_view(&item->envelope);
+    holder->is_put_off = envelope.data[0] != ENVELOPE_RESULT && links_is_flooded(ledger->net, &holder->id);
+    if (!holder->is_put_off)
+        (void)replication_send(ledger, &holder->id, &envelope, 1);
+}
+
 // Whoever is there hears of it, but whose disk failed is not told again before it can keep it.
 static void send_item(struct ledger *ledger, struct replication_item *item)
 {
-    struct bytes envelope = buffer_view(&item->envelope);
     bool is_first = !item->patience_ms, is_said = is_first;
     for (size_t i = 0; i < item->holder_count; i++) {
-        const struct node_id *holder = &item->holders[i];
+        const struct node_id *holder = &item->holders[i].id;
         if (!(is_first ? fleet_is_counted(ledger->fleet, holder) : fleet_keeps(ledger->fleet, holder)))
             continue;
-        (void)replication_send(ledger, holder, &envelope, 1);
+        offer(ledger, item, &item->holders[i]);
         is_said = true;
     }
     item->sent_ms = ledger->self->now_ms;
@@ -140,15 +159,16 @@ void replication_record(struct ledger *ledger, const struct hash *id, struct byt
     item.holder_count = find_holders(ledger, jobs, job_count, true, holders);
     if (!item.holder_count && ledger->self->settled_ticket >= item.ticket)
         return;
-    item.holders = base_copy(holders, item.holder_count * sizeof *holders);
+    item.holders = base_alloc(item.holder_count, sizeof *item.holders);
+    for (size_t i = 0; i < item.holder_count; i++)
+        item.holders[i].id = holders[i];
     add_item(ledger, &item, envelope);
 }
 
 static bool is_waited_for(const struct replication *keep, const struct hash *id, const struct node_id *holder)
 {
     for (size_t i = keep->count; i-- > 0;)
-        if (hash_equal(&keep->items[i].id, id) &&
-            node_id_is_among(holder, keep->items[i].holders, keep->items[i].holder_count))
+        if (hash_equal(&keep->items[i].id, id) && find_holder(&keep->items[i], holder))
             return true;
     return false;
 }
@@ -159,7 +179,7 @@ void replication_record_at(struct ledger *ledger, const struct hash *id, struct 
     struct replication_item item = {.id = *id, .holders = base_alloc(holder_count + 1, sizeof *item.holders)};
     for (size_t i = 0; i < holder_count; i++)
         if (!is_waited_for(&ledger->replication, id, &holders[i]))
-            item.holders[item.holder_count++] = holders[i];
+            item.holders[item.holder_count++].id = holders[i];
     if (item.holder_count)
         add_item(ledger, &item, envelope);
     else
@@ -185,7 +205,7 @@ bool replication_is_stored(const struct ledger *ledger, uint64_t first_ticket, u
         const struct replication_item *item = &ledger->replication.items[i];
         bool is_meant = item->ticket >= first_ticket && item->ticket <= last_ticket;
         for (size_t k = 0; is_meant && k < item->holder_count; k++) {
-            *ret_awaited = item->holders[k];
+            *ret_awaited = item->holders[k].id;
             if (fleet_is_counted(ledger->fleet, ret_awaited) && fleet_keeps(ledger->fleet, ret_awaited))
                 return false;
         }
@@ -197,7 +217,7 @@ bool replication_waits(const struct ledger *ledger)
 {
     for (size_t i = 0; i < ledger->replication.count; i++)
         for (size_t k = 0; k < ledger->replication.items[i].holder_count; k++)
-            if (fleet_is_counted(ledger->fleet, &ledger->replication.items[i].holders[k]))
+            if (fleet_is_counted(ledger->fleet, &ledger->replication.items[i].holders[k].id))
                 return true;
     return false;
 }
@@ -207,9 +227,24 @@ void replication_connected(struct ledger *ledger, const struct node_id *node)
 {
     for (size_t i = 0; i < ledger->replication.count; i++) {
         struct replication_item *item = &ledger->replication.items[i];
-        struct bytes envelope = buffer_view(&item->envelope);
-        if (!item->holder_count || node_id_is_among(node, item->holders, item->holder_count))
-            (void)replication_send(ledger, node, &envelope, 1);
+        struct replication_holder anybody = {.id = *node};
+        struct replication_holder *holder = item->holder_count ? find_holder(item, node) : &anybody;
+        if (holder)
+            offer(ledger, item, holder);
+    }
+}
+
+void replication_drained(struct ledger *ledger)
+{
+    for (size_t i = 0; i < ledger->replication.count; i++) {
+        struct replication_item *item = &ledger->replication.items[i];
+        for (size_t k = 0; k < item->holder_count; k++) {
+            struct replication_holder *holder = &item->holders[k];
+            if (!holder->is_put_off || !links_is_open(ledger->net, &holder->id))
+                continue;
+            offer(ledger, item, holder);
+            item->sent_ms = ledger->self->now_ms;
+        }
     }
 }
 
@@ -234,7 +269,7 @@ bool replication_acknowledged(struct ledger *ledger, const struct node_id *from,
             if (!hash_equal(&item->id, &ids[i]))
                 continue;
             for (size_t h = item->holder_count; h-- > 0;)
-                if (node_id_equal(&item->holders[h], from))
+                if (node_id_equal(&item->holders[h].id, from))
                     item->holders[h] = item->holders[--item->holder_count];
             if (!item->holder_count && item->ticket <= ledger->self->settled_ticket)
                 remove_item(&ledger->replication, k);

@@ -22,13 +22,18 @@ enum {
     REPLICATION_UNSETTLED_SIZE_MAX = 3 * 1024 * 1024,
 };
 
+struct replication_holder {
+    struct node_id id;
+    bool is_put_off; // its link was flooded when it was to be told
+};
+
 struct replication_item { // a record of ours on its way to its keepers
     struct hash id;
-    struct buffer envelope;        // owned
-    struct node_id *holders;       // owned
-    size_t holder_count;           // that have not answered; 0: nobody else is there
-    uint64_t ticket;               // of its write here
-    uint64_t sent_ms, patience_ms; // monotonic; until it is told again
+    struct buffer envelope;             // owned
+    struct replication_holder *holders; // owned
+    size_t holder_count;                // that have not answered; 0: nobody else is there
+    uint64_t ticket;                    // of its write here
+    uint64_t sent_ms, patience_ms;      // monotonic; until it is told again
 };
 
 struct replication_receipt { // a record of another node that is being made durable here
@@ -77,6 +82,8 @@ bool replication_send(struct ledger *ledger, const struct node_id *to, const str
                       size_t count);
 // A link to the node is open: what it has not acknowledged is told again, and what nobody else keeps.
 void replication_connected(struct ledger *ledger, const struct node_id *node);
+// A link has room again: what was put off is told, oldest first.
+void replication_drained(struct ledger *ledger);
 // More writes are durable here: whoever sent them is told, in one message each.
 void replication_settled(struct ledger *ledger);
 void replication_tick(struct ledger *ledger); // each second: whoever has not answered is told again

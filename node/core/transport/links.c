@@ -154,6 +154,12 @@ size_t links_unread_size(const struct net *net, const struct node_id *node)
     return carrier ? carrier->unread_size : 0;
 }
 
+bool links_is_flooded(const struct net *net, const struct node_id *node)
+{
+    const struct link *link = links_find_node(net, node);
+    return link && link->waiting.size + links_unread_size(net, node) >= LINKS_FLOOD_BYTES;
+}
+
 void links_drained(struct net *net, uint64_t id)
 {
     struct link *link = links_find(net, id);

@@ -34,10 +34,11 @@ struct net;
 enum {
     LINKS_IDLE_MS = 60 * 1000,
     LINKS_WAITING_BYTES_MAX = 4 * 1024 * 1024, // beyond it the link is given up
-    LINKS_DETOUR_TRIES = 3,                    // questions in vain before one goes another way
-    LINKS_DETOUR_PATIENCE_MS = 3000,           // one that was not heard for so long is not the way either
-    LINKS_DETOUR_SILENT_MS = 10000,            // said into one without a word in return: it is given up
-    LINKS_DETOUR_COUNT_MAX = 64,               // our own and accepted
+    LINKS_FLOOD_BYTES = 512 * 1024,
+    LINKS_DETOUR_TRIES = 3,          // questions in vain before one goes another way
+    LINKS_DETOUR_PATIENCE_MS = 3000, // one that was not heard for so long is not the way either
+    LINKS_DETOUR_SILENT_MS = 10000,  // said into one without a word in return: it is given up
+    LINKS_DETOUR_COUNT_MAX = 64,     // our own and accepted
 };
 
 struct link {
@@ -63,6 +64,8 @@ struct link {
     struct buffer waiting;   // {type u8, size u32, body}*: until open
     unsigned topics;         // a bit for each that sync.c has asked about
     uint64_t asked_ms;       // when it last did about members
+    size_t take_count;       // jobs that ownership/takeover.c has asked about and not heard of
+    uint64_t taken_ms;       // when it last heard of one, or began to ask
     struct link *next_over;
 };
 
@@ -93,6 +96,9 @@ bool links_is_open(const struct net *net, const struct node_id *node); // the ha
 // Of several the one that is used; it may still be opening. NULL: there is none.
 struct link *links_find_node(const struct net *net, const struct node_id *node);
 size_t links_unread_size(const struct net *net, const struct node_id *node); // of what was said to it
+// LINKS_FLOOD_BYTES have not gone out to it. What can wait does, until its link opens or is drained: a few
+// megabytes would break it.
+bool links_is_flooded(const struct net *net, const struct node_id *node);
 
 // --- one link ---
 
