@@ -599,7 +599,7 @@ void core_step(struct core *core, const struct event *event)
     step(core, event);
     inbox_serve(core);
     tick(core);
-    ledger_flush(&core->runs);
+    ledger_flush_step(&core->runs);
     handover_tell(&core->schedule);
     fleet_pump(core);
     takeover_flush(&core->takeovers);
@@ -630,6 +630,7 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_now_ms = MIN_OF(*ret_now_ms, coalesce_deadline_ms(&core->runs));
     if (core->takeovers.resume_ms)
         *ret_now_ms = MIN_OF(*ret_now_ms, core->takeovers.resume_ms);
+    *ret_now_ms = MIN_OF(*ret_now_ms, ledger_flush_deadline_ms(&core->runs));
     for (size_t i = 0; i < core->answers.count; i++)
         if (core->answers.items[i]->poll_ms)
             *ret_now_ms = MIN_OF(*ret_now_ms, core->answers.items[i]->poll_ms);

@@ -173,6 +173,56 @@ static void each_keeper_of_each_job_is_told(void **state)
     }
 }
 
+// A step in which a run ends. True: results were signed in it.
+static bool end_run(struct job *job, int64_t minute)
+{
+    const struct ledger_claim claim = claim_of(job, minute);
+    const struct ledger_result result = result_of(&claim, "");
+    assert_false(coalesce_end(&room->runs, job, &result));
+    ledger_writer_write_result(&room->ledger, &result);
+    ledger_flush_step(&room->runs);
+    return next_write(ENVELOPE_RESULT) != NULL;
+}
+
+static void let_one_wait(struct job *job)
+{
+    schedule_order(&room->schedule, job, &(struct hash){{7}}, 0);
+    schedule_wake(&room->schedule, job);
+    ledger_flush_step(&room->runs);
+}
+
+static void results_that_follow_each_other_are_signed_together_while_runs_wait(void **state)
+{
+    (void)state;
+    struct job *job = job_called("backup");
+    size_t count = 0;
+    assert_true(end_run(job, 1) && end_run(job, 2));
+    let_one_wait(job);
+    for (int i = 0; i <= 2 * LIMIT_LEDGER_ITEM_COUNT_MAX; i++)
+        count += end_run(job, 3 + i);
+    assert_int_equal(count, 2);
+    assert_int_equal(ledger_flush_deadline_ms(&room->runs), room->self.now_ms + LEDGER_FLUSH_GATHER_MS);
+    support_room_pass(room, LEDGER_FLUSH_GATHER_MS);
+    ledger_flush_step(&room->runs);
+    assert_non_null(next_write(ENVELOPE_RESULT));
+    assert_true(ledger_flush_deadline_ms(&room->runs) == UINT64_MAX);
+    support_room_pass(room, LEDGER_FLUSH_GATHER_MS);
+    assert_true(end_run(job, 1000)); // it follows none
+}
+
+static void no_result_waits_that_somebody_needs(void **state)
+{
+    (void)state;
+    struct job *job = job_called("backup");
+    let_one_wait(job_called("report"));
+    assert_true(end_run(job, 1) && !end_run(job, 2));
+    coalesce_write_all(&room->runs); // as when the agent is stopped
+    ledger_flush_step(&room->runs);
+    assert_non_null(next_write(ENVELOPE_RESULT));
+    job->tenure.role = TENURE_NOT_MINE;
+    assert_true(end_run(job, 3));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +232,8 @@ int main(void)
         SUPPORT_ROOM_TEST(more_than_a_record_takes_are_several),
         SUPPORT_ROOM_TEST(a_result_is_acknowledged_with_the_write_it_stands_in),
         SUPPORT_ROOM_TEST(each_keeper_of_each_job_is_told),
+        SUPPORT_ROOM_TEST(results_that_follow_each_other_are_signed_together_while_runs_wait),
+        SUPPORT_ROOM_TEST(no_result_waits_that_somebody_needs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

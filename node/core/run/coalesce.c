@@ -141,8 +141,11 @@ bool coalesce_end(struct runs *runs, struct job *job, const struct ledger_result
     struct coalesce *held = &runs->held;
     struct known_key key = known_key_of(&result->occurrence, result->occurrence.due_ms);
     uint64_t step_ms = job->tenure.role == TENURE_OWNER ? coalesce_step_ms(job, &key) : 0;
+    if (job->tenure.role != TENURE_OWNER)
+        runs->gather_ms = 0; // who takes the job must have it before the answer that it does not run here
     if (!step_ms || !is_uneventful(result)) {
-        coalesce_write_job(runs, job->name);
+        write_ends(runs, job->name);
+        coalesce_write_verdicts(runs, job->name);
         return false;
     }
     begin(runs);
@@ -221,6 +224,7 @@ void coalesce_write_job(struct runs *runs, const char *job)
 {
     write_ends(runs, job);
     coalesce_write_verdicts(runs, job);
+    runs->gather_ms = 0;
 }
 
 void coalesce_write_all(struct runs *runs)

@@ -4,6 +4,7 @@
 #include "node/core/client/answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
+#include "node/core/job/jobs.h"
 #include "node/core/ledger/row.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
@@ -137,11 +138,27 @@ void ledger_flush(struct runs *runs)
               &ticket);
     write_all(runs, ENVELOPE_CURSOR, ROW_LIST(EVENT_ROW_CURSOR, book->cursors, book->cursor_count), &ticket);
     write_all(runs, ENVELOPE_RESULT, ROW_LIST(EVENT_ROW_RESULT, book->results, book->result_count), &ticket);
-    if (book->result_count)
+    if (book->result_count) {
         runs_results_written(runs, ticket);
+        runs->gather_ms = runs->self->now_ms + LEDGER_FLUSH_GATHER_MS;
+    }
     for (size_t i = 0; i < book->result_count; i++)
         answer_cause_settled(runs->answers, &book->results[i].occurrence.cause);
     for (size_t i = 0; i < book->verdict_count; i++)
         answer_cause_settled(runs->answers, &book->verdicts[i].occurrence.cause);
     ledger_writer_clear(book);
+}
+
+void ledger_flush_step(struct runs *runs)
+{
+    const struct ledger_writer *book = &runs->ledger->writer;
+    bool has_others = book->claim_count || book->verdict_count || book->cursor_count;
+    bool are_more_to_come = runs->jobs->queue.waiting_count && runs->self->now_ms < runs->gather_ms;
+    if (has_others || !are_more_to_come || book->result_count >= LIMIT_LEDGER_ITEM_COUNT_MAX)
+        ledger_flush(runs);
+}
+
+uint64_t ledger_flush_deadline_ms(const struct runs *runs)
+{
+    return runs->ledger->writer.result_count ? MAX_OF(runs->gather_ms, runs->self->now_ms) : UINT64_MAX;
 }

@@ -80,8 +80,9 @@ struct runs {
     size_t count, capacity;
     struct run_end **ends; // owned, by id
     size_t end_count, end_capacity;
-    bool needs_resume; // the runner refuses starts until RESUME
-    uint64_t tick_ms;  // monotonic: when all of them are looked at again
+    bool needs_resume;  // the runner refuses starts until RESUME
+    uint64_t tick_ms;   // monotonic: when all of them are looked at again
+    uint64_t gather_ms; // monotonic: until then results may wait for more (ledger_flush.h); 0: they may not
     struct coalesce held;
     struct run_name left; // the last to make room: it ended, or was frozen
 };
