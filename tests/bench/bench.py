@@ -1,6 +1,6 @@
 """What tools/bench prints: each figure of katydid beside the least that could do the same, measured in turns.
 
-    bench.py [--rounds N] [PART]...      parts: runs late next heap queue waiting burst starts memory table idle successor
+    bench.py [--rounds N] [PART]...      parts: runs late next heap queue waiting slots burst starts memory table idle successor
 
 A round measures ours and bare right after each other, so both meet the same neighbours; the table has the
 medians of both, and as ratio the median of the ratios of the rounds. Nothing here fails because of a figure.
@@ -137,7 +137,8 @@ def measure_queue(table, rounds):
 
 def measure_waiting(table, _rounds):
     for count in (10000, 100000):
-        tables.measure_waiting(table, count)
+        for per_job in (50, 1):
+            tables.measure_waiting(table, count, per_job)
 
 
 # ---- real agents ----
@@ -349,6 +350,7 @@ def measure_successor(table, rounds):
 
 PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "heap": measure_heap, "queue": measure_queue, "waiting": measure_waiting,
+         "slots": tables.measure_slots,
          "burst": measure_burst, "starts": measure_starts,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
          "successor": measure_successor}

@@ -7,7 +7,6 @@ import control
 import fleet
 
 FILE_JOB_COUNT = 20000  # a file has a bound
-WAITING_PER_JOB = 50
 IDLE_NODE_COUNT = 60
 IDLE_SECONDS = 60
 REST_SECONDS = 22  # an agent gives memory back 5 s, and again 20 s, after the last thing it wrote
@@ -75,9 +74,29 @@ def measure(table, rounds):
     measure_table(table, 100000, ("<= 6 s", "", "", "", "<= 600 B"))
 
 
-def measure_waiting(table, count):
-    """So many runs wait on one of two nodes, behind one that takes its only slot."""
-    agents = fleet.Fleet("waiting")
+def add_waiting(agents, node, job_count, per_job, due_s):
+    times = [time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(due_s + i // 5)) + f".{i % 5 * 2}00Z" for i in range(per_job)]
+    together, paths = 10000 // per_job, []
+    for first in range(0, job_count, together):
+        jobs = {f"job-{first + i}": {"at": times, "node": "one", "busy": "allow", "run": ["true"]} for i in range(together)}
+        paths.append(agents.path(f"jobs-{first}.json"))
+        with open(paths[-1], "w", encoding="ascii") as file:
+            json.dump({"katydid": 1, "jobs": jobs}, file)
+    node.run("apply", *paths, *fleet.USER)
+
+
+def watch(node, other, is_over):
+    """How often `other` was seen to doubt `node`."""
+    doubts = 0
+    while not is_over():
+        doubts += control.count(other, "members") != 2
+        time.sleep(0.3)
+    return doubts
+
+
+def measure_waiting(table, count, per_job):
+    """So many runs wait on one of two nodes, behind one that takes its only slot; then the other begins anew."""
+    agents, what = fleet.Fleet("waiting"), f"{count:,} waiting runs, {per_job} a job"
     try:
         node = agents.node("one")
         node.init()
@@ -85,24 +104,57 @@ def measure_waiting(table, count):
         node.add("hog", "--every", "3000d", "--node", "one", "--", "sleep", "3000")
         node.run("run", "hog")
         other = agents.join("two", node)
-        due_s = int(time.time()) + 10
-        times = [time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(due_s + i // 5)) + f".{i % 5 * 2}00Z" for i in range(WAITING_PER_JOB)]
-        for first in range(0, count // WAITING_PER_JOB, 200):
-            jobs = {f"job-{first + i}": {"at": times, "node": "one", "busy": "allow", "run": ["true"]} for i in range(200)}
-            node.run("apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))
+        due_s = int(time.time()) + 8 + REST_SECONDS + count // per_job // 2500
+        add_waiting(agents, node, count // per_job, per_job, due_s)
         time.sleep(max(0, due_s - 3 - time.time()))  # they are not claimed yet
         before_mb = memory_of([node.network_process()])[1]
         fleet.wait_until(lambda: control.count(other, "members") == 2, 30, "they see each other")
-        doubts, until_s = 0, due_s + WAITING_PER_JOB / 5 + REST_SECONDS
-        while time.time() < until_s:
-            doubts += control.count(other, "members") != 2
-            time.sleep(0.3)
-        table.add(f"{count:,} waiting runs: in the queue", control.count(node, "queued"), None, "", "all")
+        doubts = watch(node, other, lambda: time.time() > due_s + per_job / 5 + count / 5000 + REST_SECONDS)
+        table.add(f"{what}: in the queue", control.count(node, "queued"), None, "", "all")
         added_mb = memory_of([node.network_process()])[1] - before_mb
-        table.add(f"{count:,} waiting runs: memory of one, with its claim", added_mb * 2 ** 20 / count, None, "B", "<= 400 B")
-        table.add(f"{count:,} waiting runs: looks at which their node was suspected", doubts, None, "", "0")
+        table.add(f"{what}: memory of one, with its claim", added_mb * 2 ** 20 / count, None, "B", "<= 400 B")
+        table.add(f"{what}: looks at which their node was suspected", doubts, None, "", "0")
+        other.kill()
+        other.start()
+        fleet.wait_until(lambda: control.count(other, "members") == 2, 30, "they see each other")
+        begun = time.monotonic()
+        doubts = watch(node, other, lambda: time.monotonic() > begun + (3 if control.count(node, "queued") == count else 120))
+        table.add(f"{what}: taken anew as a node came back, in the queue", control.count(node, "queued"), None, "", "all")
+        table.add(f"{what}: taken anew, 3 s or more", time.monotonic() - begun, None, "s")
+        table.add(f"{what}: taken anew, looks at which it was suspected", doubts, None, "", "0")
     finally:
         agents.close()
+
+
+def cpu_of_burst_us(binary, options):
+    """Of one of 1,000 runs that are due at once: in both processes of the agent, without the command's own."""
+    fleet.BINARY, ours = binary, fleet.BINARY
+    agents = fleet.Fleet("slots")
+    try:
+        node = agents.node("one")
+        node.init()
+        node.start(*options)
+        due_s = int(time.time()) + 5
+        times = [time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(due_s + 3 * i)) for i in range(4)]
+        jobs = {f"job-{i}": {"at": times, "run": ["/bin/true"]} for i in range(1000)}
+        node.run("apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))
+        pids = (node.runner, node.network_process())
+        time.sleep(max(0, due_s + 2.5 - time.time()))  # the first of them shows the runner its jobs
+        used_s = sum(map(running_seconds_of, pids))
+        time.sleep(9)
+        return (sum(map(running_seconds_of, pids)) - used_s) * 1e6 / 3000
+    finally:
+        agents.close()
+        fleet.BINARY = ours
+
+
+def measure_slots(table, rounds):
+    """Beside KATYDID_WITHOUT_QUEUE, a build from before there was one; else beside this one with room for all."""
+    former = os.environ.get("KATYDID_WITHOUT_QUEUE")
+    bare = (former, ()) if former else (fleet.BINARY, ("--slots", "1024"))
+    for _ in range(rounds):
+        table.add("1,000 at once on 8 slots: CPU of the agent for one", cpu_of_burst_us(fleet.BINARY, ("--slots", "8")),
+                  cpu_of_burst_us(*bare), "us", "<= 1.05")
 
 
 def running_seconds_of(pid):
