@@ -118,6 +118,7 @@ static void more_than_a_record_takes_are_several(void **state)
     assert_non_null(next_write(ENVELOPE_CLAIM));
     assert_non_null(next_write(ENVELOPE_CLAIM));
     assert_null(next_write(ENVELOPE_CLAIM));
+    assert_int_equal(room->ledger.writer.claim_capacity, 0); // and their memory is given back
 }
 
 static void a_result_is_acknowledged_with_the_write_it_stands_in(void **state)

@@ -7,6 +7,7 @@
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
 #include "proto/ledger.h"
+#include "proto/limits.h"
 
 #include <stdlib.h>
 
@@ -17,7 +18,7 @@ static void result_free(struct ledger_result *result)
     free((uint32_t *)(uintptr_t)result->took_ms);
 }
 
-void ledger_writer_clear(struct ledger_writer *writer)
+static void empty(struct ledger_writer *writer)
 {
     for (size_t i = 0; i < writer->result_count; i++)
         result_free(&writer->results[i]);
@@ -28,12 +29,22 @@ void ledger_writer_clear(struct ledger_writer *writer)
 
 void ledger_writer_deinit(struct ledger_writer *writer)
 {
-    ledger_writer_clear(writer);
+    empty(writer);
     free(writer->claims);
     free(writer->results);
     free(writer->verdicts);
     free(writer->cursors);
     *writer = (struct ledger_writer){0};
+}
+
+// What a flood took, half a megabyte, is not kept.
+void ledger_writer_clear(struct ledger_writer *writer)
+{
+    size_t count = writer->claim_count + writer->result_count + writer->verdict_count + writer->cursor_count;
+    if (count > LIMIT_LEDGER_ITEM_COUNT_MAX)
+        ledger_writer_deinit(writer);
+    else
+        empty(writer);
 }
 
 void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct ledger_claim *claim)
