@@ -94,6 +94,13 @@ class CommandLine(story.Story):
         self.one.run("rm", "backup")
         self.assertEqual(self.one.run("apply", "-", *user, stdin=jobs % "backup-nas").stderr, "")
 
+    def test_a_job_that_many_new_ones_are_like_is_told_of_once(self):
+        job = "  %s: {every: 1000d, shell: 'true'}\n"
+        user = fleet.USER or ["--user", os.environ["USER"]]
+        self.one.run("apply", "-", *user, stdin="katydid: 1\njobs:\n" + job % "old")
+        answer = self.one.run("apply", "-", *user, stdin="katydid: 1\njobs:\n" + "".join(job % name for name in "abc"))
+        self.assertEqual(answer.stderr.count("old does what"), 1)
+
     def test_one_bad_job_stops_the_whole_file(self):
         self.apply(FIRST + '  bad: {cron: "61 * * * *", run: [x]}\n', status=fleet.FAILED)
         self.assertEqual(self.one.ask("jobs"), [])

@@ -198,8 +198,7 @@ static int notice_renamed(void *context, const struct job_view *view)
         list_works(plan);
     struct hash hash = work_of(old);
     size_t at;
-    (void)sorted_find(SORTED(plan->works, plan->work_count, compare_work), &hash, &at);
-    for (; at < plan->work_count && hash_equal(&plan->works[at].hash, &hash); at++)
+    if (sorted_find(SORTED(plan->works, plan->work_count, compare_work), &hash, &at)) // of thousands, one
         print_notice("%s does what %s does and is not in the files: both will run; `katydid rm %s` ends that",
                      name_short_job(view->job), name_short_job(plan->works[at].job),
                      name_short_job(view->job));
