@@ -18,6 +18,19 @@ static void try_permits(struct bytes input)
     permit_list_deinit(&list);
 }
 
+static void try_tell(struct bytes input)
+{
+    struct message_tell tell, same;
+    struct buffer again = {0};
+    if (message_tell_decode(input, &tell))
+        return;
+    assert(tell.claim.count == 1 && tell.claim.attempt > 0 && tell.since_ms >= 0);
+    message_tell_encode(&tell, &again);
+    int outcome = message_tell_decode(buffer_view(&again), &same);
+    assert(outcome == 0 && same.word == tell.word && run_id_equal(&same.claim.run, &tell.claim.run));
+    buffer_deinit(&again);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes input = bytes_of(data, size);
@@ -62,6 +75,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         assert(written < taken.count || bytes_equal(buffer_view(&again), input));
     }
     try_permits(input);
+    try_tell(input);
     buffer_deinit(&again);
     arena_deinit(&arena);
     return 0;

@@ -62,7 +62,7 @@ static void say_garbage(struct liar_link *link)
     clock_entropy(bytes, sizeof bytes);
     clock_entropy(head, sizeof head);
     buffer_add(&body, bytes, (size_t)(head[1] | head[2] << 8) % sizeof bytes);
-    (void)!say(link, head[0] % (MESSAGE_MEMBERS + 2), &body);
+    (void)!say(link, head[0] % (MESSAGE_PERMITTED + 2), &body);
     buffer_deinit(&body);
 }
 
