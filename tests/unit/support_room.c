@@ -68,6 +68,7 @@ static void connect(struct support_room *room)
     room->permits = (struct permits){.jobs = &room->jobs};
     room->schedule = (struct schedule){.self = self,
                                        .fleet = &room->fleet,
+                                       .net = &room->net,
                                        .jobs = &room->jobs,
                                        .ledger = &room->ledger,
                                        .answers = &room->answers,
@@ -162,6 +163,7 @@ void support_room_deinit(struct support_room *room)
     coalesce_deinit(&room->runs.held);
     runs_deinit(&room->runs);
     strays_deinit(&room->schedule.strays);
+    handover_deinit(&room->schedule.handover);
     permits_deinit(&room->permits);
     answers_deinit(&room->answers);
     ends_deinit(&room->causes.ends);
@@ -231,6 +233,18 @@ struct node_id support_room_meet(struct support_room *room, uint8_t number, cons
     admit(room, number, labels);
     (void)peers_follow(&room->net);
     return support_room_hear(room, number, alive);
+}
+
+struct node_id support_room_meet_executor(struct support_room *room, uint8_t number, uint8_t free_count)
+{
+    static const struct resources_item slots = {RESOURCES_SLOTS, 4};
+    const struct member_alive alive = {
+        .incarnation = 1, .slots = 4, .capacity = {&slots, 1}, .takes_work = true, .clock_trusted = true};
+    admit(room, number, NULL);
+    (void)peers_follow(&room->net);
+    const struct node_id id = support_room_hear(room, number, alive);
+    gossip_note_free_slots(room->fleet.gossip, &id, free_count);
+    return id;
 }
 
 void support_room_lose(struct support_room *room, const struct node_id *id)
@@ -344,6 +358,7 @@ struct job *support_room_job(struct support_room *room, const struct definition 
     job->since = job->signed_since = made.since;
     job->max_clock_error_ms = made.max_clock_error_ms;
     job->is_each = made.spread == DEFINITION_SPREAD_ALL;
+    job->parts_kind = (uint8_t)made.parts.kind;
     job->is_anywhere = !made.where.count && !made.node[0];
     job->zone_tag = jobs_zone_tag(&made);
     job->slot_count = made.trigger_count;

@@ -56,6 +56,8 @@ struct node_id support_room_meet(struct support_room *room, uint8_t number, cons
 // The same, with more to say of itself; what `alive` leaves out is filled in. Later words replace earlier
 // ones.
 struct node_id support_room_hear(struct support_room *room, uint8_t number, struct member_alive alive);
+// One that takes runs from others, and has so many slots free.
+struct node_id support_room_meet_executor(struct support_room *room, uint8_t number, uint8_t free_count);
 void support_room_lose(struct support_room *room, const struct node_id *id); // it is gone for good
 void support_room_expel(struct support_room *room, uint8_t number);          // Alice takes it out
 // Seconds pass in which nobody answers, until this member is dead, or (NULL) gossip has settled.
