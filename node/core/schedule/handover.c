@@ -228,6 +228,19 @@ static void welcomed(struct schedule *schedule, struct job *job, struct handover
     }
 }
 
+// Else whoever a part has to run on could have the job taken anew as fast as messages go.
+static bool is_hasty(const struct handover *handover, const struct handover_item *refused)
+{
+    for (size_t i = 0; refused->tries < HANDOVER_PATIENCE_TRIES && i < handover->count; i++) {
+        const struct handover_item *item = &handover->items[i];
+        if (item->state == HANDOVER_DECLINED &&
+            node_id_equal(&item->claim.executor, &refused->claim.executor) &&
+            strcmp(item->claim.occurrence.job, refused->claim.occurrence.job) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool handover_answered(struct schedule *schedule, struct job *job, const struct message_tell *tell)
 {
     struct handover *handover = &schedule->handover;
@@ -236,7 +249,7 @@ bool handover_answered(struct schedule *schedule, struct job *job, const struct 
     if (!item || job->tenure.role != TENURE_OWNER ||
         item->state != (is_refusal ? HANDOVER_TOLD : HANDOVER_OFFERED) ||
         !node_id_equal(&item->claim.executor, &tell->claim.executor) ||
-        strcmp(item->claim.occurrence.job, job->name) != 0)
+        strcmp(item->claim.occurrence.job, job->name) != 0 || (is_refusal && is_hasty(handover, item)))
         return false;
     if (tell->word == MESSAGE_TELL_WELCOME) {
         const struct handover_item offered = *item;
