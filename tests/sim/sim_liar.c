@@ -75,9 +75,11 @@ void sim_liar_claim(struct sim_node *liar, const struct sim_node *to, const stru
     struct buffer body = {0};
     made.attempt = MAX_OF(claim->attempt, 1u);
     made.count = MAX_OF(claim->count, 1u);
-    made.executor = liar->identity->id;
-    made.executor_generation = liar->generation;
-    made.run = run_of(liar, &made.occurrence, made.attempt);
+    if (node_id_is_zero(&made.executor)) {
+        made.executor = liar->identity->id;
+        made.executor_generation = liar->generation;
+        made.run = run_of(liar, &made.occurrence, made.attempt);
+    }
     made.at_ms = claim->at_ms ? claim->at_ms : sim_node_wall_ms(liar);
     if (node_id_is_zero(&made.epoch.node))
         made.epoch.node = liar->identity->id;
@@ -87,6 +89,31 @@ void sim_liar_claim(struct sim_node *liar, const struct sim_node *to, const stru
         (struct sim_lie){made.occurrence, liar->index, liar->sim->now_ms};
     ledger_claims_encode(&made, 1, &body);
     keep(liar, to, ENVELOPE_CLAIM, &body);
+}
+
+struct ledger_claim sim_liar_hand_over(const struct sim_node *liar, const struct sim_node *to,
+                                       const struct ledger_occurrence *of, uint64_t number)
+{
+    const struct job *job = jobs_find(&liar->core->jobs, of->job);
+    const struct occurrence_id id = occurrence_id_of(of);
+    return (struct ledger_claim){.occurrence = *of,
+                                 .run = run_id_of(&id, &to->identity->id, to->generation, 1),
+                                 .executor = to->identity->id,
+                                 .executor_generation = to->generation,
+                                 .attempt = 1,
+                                 .epoch = {number, liar->identity->id},
+                                 .definition = job ? job->definition_id : (struct hash){{1}},
+                                 .count = 1,
+                                 .at_ms = sim_node_wall_ms(liar)};
+}
+
+void sim_liar_tell(struct sim_node *liar, const struct sim_node *to, enum message_tell_word word,
+                   const struct ledger_claim *claim)
+{
+    struct buffer body = {0};
+    message_tell_encode(&(struct message_tell){word, true, claim->at_ms, *claim}, &body);
+    sim_liar_say(liar, to, MESSAGE_TELL, buffer_view(&body));
+    buffer_deinit(&body);
 }
 
 void sim_liar_result(struct sim_node *liar, const struct sim_node *to, const struct ledger_result *result)

@@ -20,6 +20,11 @@ void sim_liar_claim(struct sim_node *liar, const struct sim_node *to, const stru
 void sim_liar_result(struct sim_node *liar, const struct sim_node *to, const struct ledger_result *result);
 void sim_liar_verdict(struct sim_node *liar, const struct sim_node *to, const struct ledger_verdict *verdict);
 void sim_liar_cursor(struct sim_node *liar, const struct sim_node *to, const struct ledger_cursor *cursor);
+// The claim by which it would hand a due time over, under an epoch of this number; and a tell, overdue.
+struct ledger_claim sim_liar_hand_over(const struct sim_node *liar, const struct sim_node *to,
+                                       const struct ledger_occurrence *of, uint64_t number);
+void sim_liar_tell(struct sim_node *liar, const struct sim_node *to, enum message_tell_word word,
+                   const struct ledger_claim *claim);
 
 // A due time of a job, as the liar knows it.
 struct ledger_occurrence sim_liar_due(const struct sim_node *liar, const char *job, int64_t due_ms);

@@ -1,6 +1,7 @@
 // test_learn.c - what others write teaches a node only what can be true now.
 #include "node/core/intake/intake.h"
 #include "node/core/intake/learn.h"
+#include "node/core/ledger/occurrence.h"
 #include "node/core/ownership/takeover.h"
 #include "tests/unit/support_room.h"
 
@@ -41,14 +42,20 @@ static int64_t minute(int64_t number)
     return SUPPORT_WALL_MS + number * MINUTE_MS;
 }
 
+static void name_run(struct ledger_claim *claim)
+{
+    const struct occurrence_id id = occurrence_id_of(&claim->occurrence);
+    claim->run = run_id_of(&id, &claim->executor, claim->executor_generation, claim->attempt);
+}
+
 // As an honest node would claim it.
 static struct event_row claim_by(const struct node_id *signer, int64_t due)
 {
     const struct known_key key = schedule_key(&room->schedule, job, &job->slots[0], minute(due));
     struct event_row row = {.kind = EVENT_ROW_CLAIM, .signer = *signer};
     row.is.claim = schedule_claim_of(&room->schedule, job, &key, 1);
-    row.is.claim.run.b[0] ^= signer->b[0];
     row.is.claim.executor = *signer;
+    name_run(&row.is.claim);
     row.is.claim.epoch = (struct ledger_epoch){3, *signer};
     row.is.claim.at_ms = minute(due) - SCHEDULE_AHEAD_MS;
     return row;
@@ -125,12 +132,13 @@ static void a_dishonest_claim_teaches_nothing(void **state)
     struct event_row rows[6];
     for (size_t i = 0; i < COUNT_OF(rows); i++)
         rows[i] = claim_by(&holder, 50);
-    rows[0].is.claim.executor = other;                // for somebody else
+    rows[0].is.claim.executor = other;                // with a run that is not its executor's
     rows[1].is.claim.epoch.number = 0;                // without having taken the job
     rows[2].is.claim.epoch.node = other;              // in the name of another
     rows[3].is.claim.occurrence.due_ms++;             // what is not due
     rows[4].is.claim.at_ms -= HOUR_MS;                // far too early
     rows[5].is.claim.occurrence.life = job->life + 2; // of another life
+    name_run(&rows[3].is.claim);
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         learn_row(&room->intake, &rows[i]);
         assert_int_equal(job->known.count, 0);
@@ -180,7 +188,7 @@ static void one_signer_fills_no_memory(void **state)
     row.is.claim.occurrence.schedule_version = 9; // whose due times nobody here can check
     for (int64_t i = 1; i <= LEARN_OF_ONE_MAX + 5; i++) {
         row.is.claim.occurrence.due_ms = SUPPORT_WALL_MS + i;
-        memcpy(row.is.claim.run.b, &i, sizeof i);
+        name_run(&row.is.claim);
         learn_row(&room->intake, &row);
     }
     assert_int_equal(job->known.count, LEARN_OF_ONE_MAX);
@@ -245,6 +253,7 @@ static void what_others_do_for_themselves_is_no_concern(void **state)
     job->is_each = true;
     struct event_row row = claim_by(&other, 50);
     row.is.claim.occurrence.target = other;
+    name_run(&row.is.claim);
     learn_row(&room->intake, &row);
     assert_int_equal(job->known.count, 0);
     row = claim_by(&room->self.id, 50);

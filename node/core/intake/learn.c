@@ -102,12 +102,21 @@ static bool is_in_time(const struct ledger_claim *claim)
            due_ms + more_ms <= claim->at_ms + SCHEDULE_AHEAD_MS + COALESCE_BLOCK_MS;
 }
 
+// Else a claim could say beforehand who carries out the run of another.
+static bool names_its_run(const struct ledger_claim *claim)
+{
+    const struct occurrence_id occurrence = occurrence_id_of(&claim->occurrence);
+    const struct run_id run =
+        run_id_of(&occurrence, &claim->executor, claim->executor_generation, claim->attempt);
+    return run_id_equal(&run, &claim->run);
+}
+
 // Who claims does so under an epoch of its own; for another executor one due time at a time.
 static bool is_honest(const struct job *job, const struct ledger_claim *claim, const struct node_id *signer)
 {
     bool is_for_one = node_id_equal(&claim->executor, signer) || (claim->count == 1 && !job->is_each);
     return claim->epoch.number && node_id_equal(&claim->epoch.node, signer) && is_for_one &&
-           is_in_time(claim) && is_due(job, claim);
+           is_in_time(claim) && is_due(job, claim) && names_its_run(claim);
 }
 
 static bool has_room(struct intake *intake, const struct job *job, const struct node_id *signer,

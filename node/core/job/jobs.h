@@ -75,8 +75,9 @@ struct jobs_asked { // somebody a `take` asks
     struct node_id id;
     bool sent;
     bool answered;
-    uint8_t tries; // in vain
-    uint64_t step; // the epoch number it was asked about, on the way to that of this take; 0: that itself
+    uint8_t tries;    // in vain
+    uint64_t step;    // the epoch number it was asked about, on the way to that of this take; 0: that itself
+    bool is_executor; // asked for that alone, beyond JOBS_ASKED_MAX
 };
 
 enum { JOBS_EARLY_MAX = 8 };

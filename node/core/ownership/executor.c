@@ -38,10 +38,23 @@ static bool is_well_made(const struct job *job, const struct ledger_claim *claim
     return run_id_equal(&run, &claim->run) && is_for_it && !job->is_each && claim->epoch.number;
 }
 
-static bool is_held_by_teller(const struct job *job, const struct ledger_claim *claim)
+// Who is no keeper may never have heard of an owner, and would believe the first to speak. To a node that has
+// just come the order tells nothing: those that came with it may still wait (owner_follow.c).
+static bool is_in_line(struct takeovers *takeovers, const struct job *job, const struct node_id *teller)
+{
+    const struct fleet *fleet = takeovers->fleet;
+    struct owner_rank rank;
+    owner_rank(takeovers->jobs, job, NULL, 0, &rank);
+    return node_id_is_among(teller, rank.nodes, rank.count) ||
+           takeovers->self->now_ms < fleet->returned_ms + fleet_returning_ms(fleet);
+}
+
+static bool is_held_by_teller(struct takeovers *takeovers, const struct job *job,
+                              const struct ledger_claim *claim)
 {
     return job->tenure.role == TENURE_NOT_MINE &&
-           ledger_epoch_compare(&claim->epoch, &job->tenure.promised) == 0;
+           ledger_epoch_compare(&claim->epoch, &job->tenure.promised) == 0 &&
+           is_in_line(takeovers, job, &claim->epoch.node);
 }
 
 static bool has_cause(struct takeovers *takeovers, const struct job *job, const struct known_key *key)
@@ -76,7 +89,7 @@ static const char *find_obstacle(struct takeovers *takeovers, const struct job *
 
 static void offered(struct takeovers *takeovers, const struct job *job, const struct message_tell *tell)
 {
-    bool has_room = is_held_by_teller(job, &tell->claim) && fleet_takes_work(takeovers->fleet) &&
+    bool has_room = is_held_by_teller(takeovers, job, &tell->claim) && fleet_takes_work(takeovers->fleet) &&
                     !find_obstacle(takeovers, job, tell) &&
                     queue_count_room(&takeovers->jobs->queue, &jobs_definition(takeovers->jobs, job)->demand);
     answer(takeovers, tell, has_room ? MESSAGE_TELL_WELCOME : MESSAGE_TELL_NO_ROOM);
@@ -132,11 +145,30 @@ static bool has_begun(const struct takeovers *takeovers, const struct job *job,
     return runs_has(takeovers->runs, &claim->run) || (attempt && attempt->status != LEDGER_OPEN);
 }
 
+static size_t count_unstarted(const struct job *job, const struct node_id *self)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < job->known.count; i++)
+        for (size_t k = 0; k < job->known.items[i].attempt_count; k++) {
+            const struct known_attempt *attempt = &job->known.items[i].attempts[k];
+            count += attempt->status != LEDGER_OPEN && !attempt->has_started &&
+                     known_is_handed_over(attempt) && node_id_equal(&attempt->executor, self);
+        }
+    return count;
+}
+
+// Each tell that is gone by ends in a result that this node signs, keeps and answers for.
+static bool has_to_wait(const struct self *self, const struct job *job, const struct ledger_claim *claim)
+{
+    return (clock_is_sure(self) && claim->occurrence.due_ms > clock_horizon_ms(self)) ||
+           count_unstarted(job, &self->id) >= EXECUTOR_UNSTARTED_COUNT_MAX;
+}
+
 // What is not at hand may be on its way, and the tell is repeated: it is answered only when that is over.
 static void told(struct takeovers *takeovers, struct job *job, const struct message_tell *tell)
 {
     const struct ledger_claim *claim = &tell->claim;
-    bool is_current = is_held_by_teller(job, claim), is_cancel = tell->word == MESSAGE_TELL_CANCEL;
+    bool is_current = is_held_by_teller(takeovers, job, claim), is_cancel = tell->word == MESSAGE_TELL_CANCEL;
     const char *obstacle = find_obstacle(takeovers, job, tell);
     if (has_begun(takeovers, job, claim)) {
         if (is_current && is_cancel)
@@ -144,6 +176,8 @@ static void told(struct takeovers *takeovers, struct job *job, const struct mess
     } else if (!is_current || claim->executor_generation != takeovers->self->spoken) {
         if (tell->is_overdue || ledger_epoch_compare(&claim->epoch, &job->tenure.promised) < 0)
             answer(takeovers, tell, MESSAGE_TELL_REFUSED);
+    } else if (has_to_wait(takeovers->self, job, claim)) {
+        return;
     } else if (is_cancel) {
         give_back(
             takeovers, job, claim,
@@ -176,7 +210,8 @@ bool executor_hear(struct takeovers *takeovers, const struct node_id *from, stru
         !jobs_runs_on(takeovers->jobs, job, from) ||
         self->now_ms < takeovers->fleet->returned_ms + EXECUTOR_AWAKE_MS)
         return true;
-    takeover_heard(takeovers, job, &claim->epoch);
+    if (is_in_line(takeovers, job, from))
+        takeover_heard(takeovers, job, &claim->epoch);
     if (tell.word == MESSAGE_TELL_OFFER)
         offered(takeovers, job, &tell);
     else

@@ -128,6 +128,7 @@ static void ask(struct takeovers *takeovers, struct job *job, const struct node_
 // Whoever was handed an attempt may start it until it has answered (rule 8).
 static void ask_executors(struct takeovers *takeovers, struct job *job)
 {
+    size_t count = job->asked_count;
     for (size_t i = 0; i < job->known.count; i++) {
         const struct known_due *due = &job->known.items[i];
         for (size_t k = 0; k < due->attempt_count; k++) {
@@ -137,6 +138,16 @@ static void ask_executors(struct takeovers *takeovers, struct job *job)
                 ask_up_to(takeovers, job, &attempt->executor, JOBS_ASKED_MAX + PARTS_COUNT_MAX);
         }
     }
+    for (size_t i = count; i < job->asked_count; i++)
+        job->asked[i].is_executor = true;
+}
+
+static size_t count_executors_asked(const struct job *job)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < job->asked_count; i++)
+        count += job->asked[i].is_executor;
+    return count;
 }
 
 // The keepers of this view, and of the views without those that returned within the last hour: they all
@@ -214,7 +225,7 @@ static void next_round(struct takeovers *takeovers, struct job *job)
     job->round++;
     begin(takeovers, job);
     for (size_t i = 0; i < job->asked_count; i++)
-        job->asked[i] = (struct jobs_asked){.id = job->asked[i].id};
+        job->asked[i] = (struct jobs_asked){.id = job->asked[i].id, .is_executor = job->asked[i].is_executor};
     note_unsent(takeovers, job);
     takeover_check(takeovers, job);
 }
@@ -446,7 +457,8 @@ static void merge(struct takeovers *takeovers, struct job *job, const struct mes
     }
     for (size_t i = 0; i < taken->running_count; i++)
         known_mark_running(&job->known, &taken->running[i], &job->tenure.epoch);
-    ask(takeovers, job, &taken->previous_owner);
+    // Executors may have filled the list.
+    ask_up_to(takeovers, job, &taken->previous_owner, JOBS_ASKED_MAX + count_executors_asked(job));
 }
 
 // It promised up to this number. False: there is nothing more to ask.
