@@ -144,6 +144,27 @@ static enum message_type take(const struct liar_link *link, const char *job, str
     return MESSAGE_TAKE;
 }
 
+// Any word of a handover, to the node as its executor or as the owner.
+static enum message_type tell(const struct liar_link *link, const char *job, struct buffer *out)
+{
+    const struct envelope_signer signer = agent_keys_signer(&link->keys);
+    const struct node_id self = node_id_of(&signer.key), other = node_id_of(&link->stream.remote);
+    struct message_tell tell = {.word = (enum message_tell_word)(
+                                    MESSAGE_TELL_OFFER + draw(MESSAGE_TELL_REFUSED - MESSAGE_TELL_OFFER + 1)),
+                                .is_overdue = draw(2),
+                                .claim = {.occurrence = draw_due(job),
+                                          .executor = draw(2) ? other : self,
+                                          .executor_generation = 1,
+                                          .attempt = 1,
+                                          .epoch = draw_epoch(&self),
+                                          .count = 1,
+                                          .at_ms = clock_wall_ms()}};
+    tell.claim.run = run_of(&tell.claim.occurrence, &tell.claim.executor);
+    tell.claim.epoch.number = tell.claim.epoch.number % INT64_MAX + 1;
+    message_tell_encode(&tell, out);
+    return MESSAGE_TELL;
+}
+
 // "I live where you are."
 static enum message_type alive(const struct liar_link *link, const char *job, struct buffer *out)
 {
@@ -181,7 +202,7 @@ static enum message_type alive(const struct liar_link *link, const char *job, st
 void liar_lie(struct liar_link *link, const char *job)
 {
     static enum message_type (*const lies[])(const struct liar_link *, const char *,
-                                             struct buffer *) = {keep, keep, keep, keep, take, alive};
+                                             struct buffer *) = {keep, keep, keep, keep, take, tell, alive};
     struct buffer body = {0};
     for (int i = 0; i < LIE_COUNT; i++) {
         buffer_clear(&body);
