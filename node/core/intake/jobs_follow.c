@@ -194,6 +194,16 @@ static uint32_t count_live(const struct runs *runs, const struct job *job)
     return count;
 }
 
+// Every node owns a job that runs on all, without a take; of any other there is one owner. Neither tenure is
+// good for the other kind.
+static void follow_spread(struct intake *intake, struct job *job, const struct definition *definition)
+{
+    if (!job->row || job->is_each == (definition->spread == DEFINITION_SPREAD_ALL))
+        return;
+    schedule_abandon(intake->schedule, job, "the schedule was changed after it was claimed");
+    takeover_drop(intake->takeovers, job);
+}
+
 static void follow_definition(struct intake *intake, struct job *job, struct table_job *row)
 {
     const struct definition *definition = table_definition(&intake->self->table, row);
@@ -212,6 +222,7 @@ static void follow_definition(struct intake *intake, struct job *job, struct tab
         job->live = count_live(intake->runs, job);
         takeover_remember(intake->takeovers, job);
     }
+    follow_spread(intake, job, definition);
     if (is_new) // what waits comes again, with the priority and the demand that it has now
         jobs_leave_queue_all(intake->jobs, job);
     job->row = row;

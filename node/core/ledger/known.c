@@ -255,9 +255,27 @@ void known_mark_running(struct known *known, const struct run_id *run, const str
 {
     for (size_t i = 0; i < known->count; i++) {
         struct known_attempt *attempt = known_find_attempt(&known->items[i], run);
-        if (attempt)
+        if (attempt && !node_id_equal(&attempt->executor, &epoch->node)) // the taker knows what it runs
             attempt->running = *epoch;
     }
+}
+
+void known_clear_running(struct known *known)
+{
+    for (size_t i = 0; i < known->count; i++)
+        for (size_t k = 0; k < known->items[i].attempt_count; k++)
+            known->items[i].attempts[k].running = (struct ledger_epoch){0};
+}
+
+struct known_attempt *known_find_begun(const struct known_due *due)
+{
+    for (size_t i = due->attempt_count; i-- > 0;) {
+        struct known_attempt *attempt = &due->attempts[i];
+        if (attempt->status == LEDGER_OPEN && attempt->running.number &&
+            node_id_equal(&attempt->executor, &attempt->running.node))
+            return attempt;
+    }
+    return NULL;
 }
 
 bool known_was_running(const struct known *known, const struct run_id *run, const struct ledger_epoch *epoch)
@@ -309,14 +327,15 @@ const struct known_attempt *known_last_ended(const struct known_due *due)
 }
 
 // An attempt that was given up, skipped or lost never gets a result; the due time is settled all the same. A
-// failure that is tried again is not settled while the next attempt may still start.
+// failure that is tried again is not settled while the next attempt may still start. Nor is a whole that goes
+// on here, whatever others say of it: its parts would begin anew.
 static bool is_settled(const struct known_due *due, int64_t before_ms)
 {
     const struct known_attempt *ended = known_last_ended(due);
     const struct known_attempt *open = known_open_above(due, ended ? ended->number : 0);
     bool waits = open && open->number > 1 && due->verdict == LEDGER_OPEN && due->status < LEDGER_OK &&
                  due->settled_ms > before_ms - KNOWN_RETRY_MS;
-    return !waits && due->status != LEDGER_OPEN;
+    return !waits && due->status != LEDGER_OPEN && !known_find_begun(due);
 }
 
 enum { KNOWN_CAUSE_COUNT_MAX = 2048 };

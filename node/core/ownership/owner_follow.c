@@ -22,8 +22,6 @@
 static void own_each(struct takeovers *takeovers, struct job *job)
 {
     assert(job->row && job->is_each);
-    if (job->tenure.is_told) // it was no such job then
-        takeover_drop(takeovers, job);
     if (!jobs_runs_on(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_trusts_clock(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_knows_zone(takeovers->jobs, job, &takeovers->self->id)) {

@@ -248,6 +248,7 @@ void takeover_drop(struct takeovers *takeovers, struct job *job)
 {
     coalesce_write_job(takeovers->runs, job->name);
     tenure_end(&job->tenure);
+    known_clear_running(&job->known);
     job->round = job->anew = 0;
     forget_asked(job);
     jobs_clear_pending(takeovers->jobs, job); // every attempt that does not run is given up for ever

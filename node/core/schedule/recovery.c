@@ -92,11 +92,10 @@ static bool goes_on(const struct schedule *schedule, const struct job *job, cons
         const struct known_attempt *attempt = &due->attempts[i];
         bool is_mine = node_id_equal(&attempt->executor, &schedule->self->id);
         if (attempt->status == LEDGER_OPEN &&
-            (is_mine ? runs_has(schedule->runs, &attempt->run) || whole_goes_on(job, attempt)
-                     : is_reported(schedule, job, attempt)))
+            (is_mine ? runs_has(schedule->runs, &attempt->run) : is_reported(schedule, job, attempt)))
             return true;
     }
-    return schedule_is_waiting(job, &due->key);
+    return known_find_begun(due) || schedule_is_waiting(job, &due->key);
 }
 
 // What became of an attempt without a result, as its owner sees it. Its executor gave it up by answering
@@ -284,11 +283,10 @@ static bool plan_part(const struct schedule *schedule, const struct job *job, bo
 {
     const struct known_key key = known_whole_of(&plan->key);
     const struct known_due *whole = known_find(&job->known, &key);
-    const struct known_attempt *open = whole ? known_open_attempt(whole) : NULL;
     if (!is_retry)
         plan->start_ms = plan->first_ms = schedule->self->wall_ms;
     plan->queued_ms = MAX_OF(plan->start_ms, schedule->self->wall_ms);
-    return open && whole_goes_on(job, open);
+    return whole && known_find_begun(whole);
 }
 
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct known_due *due)

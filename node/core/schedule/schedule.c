@@ -153,6 +153,7 @@ void schedule_abandon(struct schedule *schedule, struct job *job, const char *re
     for (size_t i = 0; i < job->pending_count; i++)
         schedule_skip(schedule, job, &job->pending[i], reason);
     jobs_clear_pending(schedule->jobs, job);
+    whole_abandon(schedule, job, reason);
     coalesce_write_job(schedule->runs, job->name);
 }
 

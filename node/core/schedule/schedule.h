@@ -109,7 +109,7 @@ bool schedule_is_waiting(const struct job *job, const struct known_key *key);
 void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 // Those that cannot start in time any more, because the job stands still, are closed.
 void schedule_expire(struct schedule *schedule, struct job *job);
-// All are skipped: their job is gone.
+// All are skipped, and the wholes that have begun: their job is gone, or what it was.
 void schedule_abandon(struct schedule *schedule, struct job *job, const char *reason);
 // All are cancelled, or the one with this run.
 void schedule_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);

@@ -57,11 +57,11 @@ static bool goes_on_elsewhere(const struct schedule *schedule, const struct job 
                               const struct known_due *due)
 {
     const struct known_attempt *open = known_open_attempt(due);
+    if (known_find_begun(due))
+        return !rollout_is_stopped(due, jobs_resumed_ms(job));
     if (!open || !job->tenure.epoch.number || ledger_epoch_compare(&open->running, &job->tenure.epoch) != 0 ||
         jobs_is_part(job, &due->key.target))
         return false;
-    if (node_id_equal(&open->executor, &schedule->self->id))
-        return !rollout_is_stopped(due, jobs_resumed_ms(job));
     return !fleet_is_gone(schedule->fleet, &open->executor);
 }
 

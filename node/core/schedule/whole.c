@@ -21,8 +21,7 @@
 static struct known_attempt *open_of(const struct job *job, const struct known_key *key)
 {
     const struct known_due *due = known_find(&job->known, key);
-    const struct known_attempt *open = due ? known_open_attempt(due) : NULL;
-    return open ? known_find_attempt(due, &open->run) : NULL;
+    return due ? known_find_begun(due) : NULL;
 }
 
 void whole_begin(struct job *job, const struct known_key *key)
@@ -30,19 +29,13 @@ void whole_begin(struct job *job, const struct known_key *key)
     const struct known_due *due = known_find(&job->known, key);
     for (size_t i = due ? due->attempt_count : 0; i-- > 0;) {
         struct known_attempt *attempt = &due->attempts[i];
-        if (attempt->status == LEDGER_OPEN &&
-            ledger_epoch_compare(&attempt->epoch, &job->tenure.epoch) == 0) {
+        if (attempt->status == LEDGER_OPEN && node_id_equal(&attempt->executor, &job->tenure.epoch.node) &&
+            ledger_epoch_compare(&attempt->epoch, &job->tenure.epoch) >= 0) {
             attempt->running = job->tenure.epoch;
             job->has_wholes = true;
             return;
         }
     }
-}
-
-bool whole_goes_on(const struct job *job, const struct known_attempt *attempt)
-{
-    return attempt->status == LEDGER_OPEN && node_id_equal(&attempt->executor, &job->tenure.epoch.node) &&
-           ledger_epoch_compare(&attempt->running, &job->tenure.epoch) == 0;
 }
 
 static void claim_whole(struct schedule *schedule, struct job *job, struct known_key key, uint32_t attempt)
@@ -162,7 +155,7 @@ enum { WHOLE_TEXT_ROOM = 320 };
 static void tell_counts(const struct whole *whole, const char *note, char out[WHOLE_TEXT_ROOM])
 {
     const struct rollout *rollout = &whole->rollout;
-    const char *noun = whole->parts.kind == PARTS_SHARDS ? "shards" : "nodes";
+    const char *noun = whole->parts.kind == PARTS_SHARDS ? "shards" : whole->parts.kind ? "nodes" : "parts";
     uint32_t unrun_count = whole->count - rollout->ok_count - rollout->failed_count;
     char more[40] = "";
     if (rollout->failed_count && unrun_count)
@@ -231,8 +224,7 @@ static bool is_other_begun(const struct whole *whole)
     const struct job *job = whole->job;
     for (size_t i = 0; i < job->known.count; i++) {
         const struct known_due *due = &job->known.items[i];
-        const struct known_attempt *open = known_open_attempt(due);
-        if (open && whole_goes_on(job, open) && !rollout_is_stopped(due, jobs_resumed_ms(job)))
+        if (known_find_begun(due) && !rollout_is_stopped(due, jobs_resumed_ms(job)))
             return true;
     }
     return false;
@@ -291,6 +283,26 @@ static void step(struct whole *whole, const struct known_due *due, bool is_cance
         roll(whole, due);
 }
 
+// Has it parts, and none of the kind that the job has now?
+static bool is_reshaped(const struct whole *whole)
+{
+    const struct known_due *part = NULL;
+    bool has_parts = false;
+    while ((part = known_next_part(&whole->job->known, &whole->key, part))) {
+        if (whole->parts.kind && parts_place_of(&part->key.target).count == whole->parts.count)
+            return false;
+        has_parts = true;
+    }
+    return has_parts;
+}
+
+// Of a job that rolls no more, what runs for one node is that node's affair: its end is not learnt here.
+static bool has_rolled(const struct whole *whole)
+{
+    const struct known_due *part = known_next_part(&whole->job->known, &whole->key, NULL);
+    return part && !jobs_is_part(whole->job, &part->key.target);
+}
+
 static void advance(struct schedule *schedule, struct job *job, struct known_key key)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
@@ -305,10 +317,15 @@ static void advance(struct schedule *schedule, struct job *job, struct known_key
         (whole.rollout.begun_ms && recovery_is_cancelled(schedule, job, due, whole.rollout.begun_ms));
     if (is_cancelled)
         cancel_parts(&whole);
+    if (is_reshaped(&whole)) // none is added
+        whole.parts = (struct parts){0};
     if (whole.rollout.open_count && whole.parts.kind == PARTS_ROLLING)
         return;
     list_rest(&whole);
-    step(&whole, known_find(&job->known, &key), is_cancelled);
+    if (has_rolled(&whole))
+        end(&whole, whole.rollout.failed_count ? LEDGER_FAILED : LEDGER_SKIPPED, "it rolls no more");
+    else
+        step(&whole, known_find(&job->known, &key), is_cancelled);
     free(whole.rest);
 }
 
@@ -320,12 +337,21 @@ void whole_advance(struct schedule *schedule, struct job *job)
     bool has_wholes = false;
     for (size_t i = 0; i < job->known.count; i++) {
         const struct known_due *due = &job->known.items[i];
-        const struct known_attempt *open = known_open_attempt(due);
-        if (!open || !whole_goes_on(job, open))
+        if (!known_find_begun(due))
             continue;
         has_wholes = true;
         advance(schedule, job, due->key);
     }
     job->has_wholes = has_wholes;
     schedule_job(schedule, job);
+}
+
+void whole_abandon(struct schedule *schedule, struct job *job, const char *reason)
+{
+    const struct ledger_result shape = {.status = LEDGER_SKIPPED, .reason = reason};
+    for (size_t i = 0; i < job->known.count; i++) {
+        const struct known_due *due = &job->known.items[i];
+        if (known_find_begun(due))
+            schedule_close_attempt(schedule, job, due, known_find_begun(due), &shape);
+    }
 }

@@ -14,17 +14,16 @@
 #include <stdint.h>
 
 struct job;
-struct known_attempt;
 struct known_due;
 struct known_key;
 struct schedule;
 
 void whole_begin(struct job *job, const struct known_key *key); // this node has claimed it, and it is let in
-bool whole_goes_on(const struct job *job, const struct known_attempt *attempt); // begun, in this tenure
 // Nobody carries out this attempt of a due time. False: it is no whole that had begun.
 bool whole_take_up(struct schedule *schedule, struct job *job, const struct known_due *due, uint32_t attempt);
 // Claims the parts whose turn it is, and ends the wholes that have none left. When one ended, and each
 // second.
 void whole_advance(struct schedule *schedule, struct job *job);
+void whole_abandon(struct schedule *schedule, struct job *job, const char *reason); // all that have begun
 
 #endif
