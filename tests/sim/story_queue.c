@@ -323,6 +323,7 @@ static void what_waits_on_a_node_that_dies_runs_on_another(void **state)
     sim_run(sim, SECONDS(5));
     struct sim_node *owner = story_owner(sim, "report"), *other = story_other(sim, owner);
     define(sim, 2, (struct sim_job){.name = "hog", .node = owner->identity->name, .work = {"for=600000"}});
+    define(sim, 2, (struct sim_job){.name = "hog-2", .node = other->identity->name, .work = {"for=30000"}});
     sim_run(sim, SECONDS(20));
     assert_int_equal(story_starts(sim, "report"), 0);
     sim_node_power_cut(owner);

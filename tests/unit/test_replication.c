@@ -220,10 +220,28 @@ static void a_flood_of_claims_goes_out_as_the_link_takes_it(void **state)
     assert_true(!items[15].holders[0].is_put_off && items[16].holders[0].is_put_off);
 }
 
+static void a_record_that_is_awaited_is_not_pushed_out_by_a_flood(void **state)
+{
+    (void)state;
+    const struct node_id keeper = support_room_meet(room, OTHER, NULL);
+    struct node_id awaited;
+    (void)any_job();
+    write_record(&record);
+    replication_await(&room->ledger, &record);
+    uint64_t ticket = room->self.outbox.ticket;
+    for (int i = 0; i < REPLICATION_WAITING_COUNT_MAX; i++)
+        write_record(&second_record);
+    room->self.settled_ticket = room->self.outbox.ticket;
+    assert_false(replication_is_stored(&room->ledger, ticket, ticket, &awaited));
+    acknowledge(&keeper, &record);
+    assert_true(replication_is_stored(&room->ledger, ticket, ticket, &awaited));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_ROOM_TEST(a_keeper_that_does_not_answer_is_told_again),
+        SUPPORT_ROOM_TEST(a_record_that_is_awaited_is_not_pushed_out_by_a_flood),
         SUPPORT_ROOM_TEST(what_this_disk_did_not_keep_is_handed_over_though_others_have_it),
         SUPPORT_ROOM_TEST(nobody_waits_for_a_keeper_that_is_gone),
         SUPPORT_ROOM_TEST(who_comes_before_it_is_durable_here_is_told),

@@ -141,7 +141,10 @@ static void add_item(struct ledger *ledger, const struct replication_item *item,
 {
     struct replication *keep = &ledger->replication;
     if (keep->count == REPLICATION_WAITING_COUNT_MAX) {
-        remove_item(keep, 0);
+        size_t at = 0;
+        while (at + 1 < keep->count && keep->items[at].is_awaited)
+            at++;
+        remove_item(keep, at);
         anti_entropy_forget(ledger);
     }
     struct replication_item *added = APPEND(keep->items, keep->count, keep->capacity);
@@ -193,6 +196,13 @@ void replication_hand_over(struct ledger *ledger, const struct node_id *to)
         envelopes[i] = buffer_view(&ledger->replication.items[i].envelope);
     (void)replication_send(ledger, to, envelopes, ledger->replication.count);
     free(envelopes);
+}
+
+void replication_await(struct ledger *ledger, const struct hash *id)
+{
+    struct replication *keep = &ledger->replication;
+    for (size_t i = keep->count; i-- > 0 && hash_equal(&keep->items[i].id, id);)
+        keep->items[i].is_awaited = true;
 }
 
 bool replication_is_stored(const struct ledger *ledger, uint64_t first_ticket, uint64_t last_ticket,

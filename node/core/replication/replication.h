@@ -34,6 +34,7 @@ struct replication_item { // a record of ours on its way to its keepers
     size_t holder_count;                // that have not answered; 0: nobody else is there
     uint64_t ticket;                    // of its write here
     uint64_t sent_ms, patience_ms;      // monotonic; until it is told again
+    bool is_awaited; // by replication_is_stored: others go before it where there is no room
 };
 
 struct replication_receipt { // a record of another node that is being made durable here
@@ -58,6 +59,8 @@ void replication_record(struct ledger *ledger, const struct hash *id, struct byt
 // The same for these nodes, beside those that were told already.
 void replication_record_at(struct ledger *ledger, const struct hash *id, struct bytes envelope,
                            const struct node_id *holders, size_t holder_count);
+// The record that was written last will be asked about as follows.
+void replication_await(struct ledger *ledger, const struct hash *id);
 // Are the records written with these tickets durable here, and at all their keepers that are there and keep
 // anything? If not, *ret_awaited is one that has not said so, or this node.
 bool replication_is_stored(const struct ledger *ledger, uint64_t first_ticket, uint64_t last_ticket,

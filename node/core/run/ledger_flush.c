@@ -66,8 +66,10 @@ static void offer_to_keepers(struct runs *runs, const struct batch *batch, const
     replication_record(runs->ledger, id, envelope, jobs, batch->items.count);
     // An executor must know after a restart what it is that runs there.
     for (size_t i = 0; batch->kind == ENVELOPE_CLAIM && i < batch->items.count; i++)
-        if (!node_id_equal(&batch->items.claims[i].executor, &runs->self->id))
+        if (!node_id_equal(&batch->items.claims[i].executor, &runs->self->id)) {
+            replication_await(runs->ledger, id);
             replication_record_at(runs->ledger, id, envelope, &batch->items.claims[i].executor, 1);
+        }
 }
 
 // Whatever comes after these jobs is made due by it.
