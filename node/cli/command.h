@@ -27,7 +27,6 @@ struct command_option {
 struct command_line;
 
 struct command {
-    const char *heading; // in `katydid help`, above this command and those that follow; NULL: none
     const char *name;
     struct {
         const char *usage; // as the usage line shows them, without options
@@ -47,6 +46,8 @@ int command_main(int argc, char **argv);
 size_t command_count(void);
 const struct command *command_get(size_t index);
 const struct command *command_find(const char *name);
+// What stands in `katydid help` above this command and those that follow; NULL: nothing.
+const char *command_find_heading(const struct command *command);
 
 // Has nothing but options: those that every command takes, before or after its name.
 extern const struct command command_global;

@@ -42,8 +42,8 @@ static void print_all(void)
            "usage: katydid [--dir DIR] [--json] COMMAND ...\n");
     for (size_t i = 0; i < command_count(); i++) {
         const struct command *command = command_get(i);
-        if (command->heading)
-            print_heading(command->heading);
+        if (command_find_heading(command))
+            print_heading(command_find_heading(command));
         printf("  %-12s %s\n", command->name, command->help);
     }
     print_options("Everywhere", &command_global);

@@ -1,0 +1,21 @@
+// command_group.h - the parts of the table of commands: one file for each heading of `katydid help`.
+//
+// Order is the order of `katydid help`. Help texts hold no quotes of any kind, so that completion scripts can
+// carry them as they are.
+#ifndef NODE_CLI_COMMAND_GROUP_H
+#define NODE_CLI_COMMAND_GROUP_H
+
+#include "node/cli/command.h"
+#include "proto/base.h"
+
+#define COMMAND_OPTIONS(list) .options = list, .option_count = COUNT_OF(list)
+
+struct command_group {
+    const char *heading;
+    const struct command *commands;
+    size_t count;
+};
+
+extern const struct command_group command_fleet, command_jobs, command_history, command_program;
+
+#endif

@@ -1,0 +1,168 @@
+// The table of commands: those that define, change and start jobs.
+#include "node/cli/command_group.h"
+#include "node/cli/commands.h"
+#include "proto/definition_options.h"
+
+#define OPTION(name, argument, is_repeatable, help) {name, argument, is_repeatable, help},
+#define FIELD(number, kind, member, most, key, place, name, argument, help, ...)                             \
+    {name, argument, false, help},
+
+static const struct command_option ADD[] = {DEFINITION_OPTIONS(OPTION, FIELD)};
+
+static const struct command_option APPLY[] = {
+    {"dry-run", NULL, false, "only show what would change"},
+    {"prune", NULL, false, "also delete jobs of these namespaces that no file has"},
+    {"yes", NULL, false, "with --prune: delete without asking"},
+    {"user", "NAME", false, "with whose rights jobs run that name no user"},
+};
+
+static const struct command_option CHECK[] = {
+    {"clash", "N", false, "say where more than N jobs are due at one instant (default 5)"},
+};
+
+static const struct command_option IMPORT[] = {
+    {"user", "NAME", false, "the crontab of this user, or whose crontab FILE is"},
+    {"system", NULL, false, "/etc/crontab and what lies in /etc/cron.d"},
+    {"user-field", NULL, false, "the lines of FILE name the user in front of the command"},
+    {"node", "NAME", false, "pin the jobs to this node (default: the host name of this machine)"},
+    {"anywhere", NULL, false, "pin them to no node"},
+    {"diff", NULL, false, "show instead what became of each line"},
+};
+
+static const struct command_option PAUSE[] = {
+    {"until", "TIME", false, "resume by itself then"},
+    {"for", "DUR", false, "resume by itself after this long"},
+    {"note", "TEXT", false, "why"},
+};
+
+static const struct command_option RUN[] = {
+    {"wait", NULL, false, "wait for the end; exit 0 only if it was ok"},
+    {"on", "NODE", false, "on this node alone, which must match the job"},
+    {"env", "NAME=VALUE", true, "set a variable for this run; needs the right to define the job"},
+    {"within", "DUR", false, "give up when it cannot start within this time (default 10m)"},
+    {"from", "TIME", false, "not now but for each past due time since then, one after another"},
+    {"until", "TIME", false, "with --from: up to then"},
+    {"missing", NULL, false, "with --from: only those that did not end well"},
+};
+
+static const struct command_option EMIT[] = {
+    {"data", "TEXT", false, "what the job finds in KATYDID_EVENT_DATA, at most 4 KiB"},
+    {"data-file", "FILE", false, "the same, from a file; - behind the name: from standard input"},
+    {"namespace", "NAME", false, "the namespace of the event (default main)"},
+    {"expires", "DUR", false, "how long it may still start a job (default 1h, at most 24h)"},
+    {"as-node", NULL, false, "signed by this node instead of you, for jobs that listen to nodes"},
+};
+
+static const struct command COMMANDS[] = {
+    {
+        .name = "add",
+        .arguments = {"NAME TRIGGER [OPTION]... -- COMMAND ARG...", 1, 1},
+        .takes_rest = true,
+        .help = "define a job",
+        .example =
+            "add backup --cron \"30 2 * * *\" --node nas --time-limit 2h -- /usr/local/bin/backup /srv",
+        COMMAND_OPTIONS(ADD),
+        .run = commands_add,
+    },
+    {
+        .name = "apply",
+        .arguments = {"FILE...|-", 1, 256},
+        .help = "make the table match YAML job files",
+        .example = "apply jobs.yaml --dry-run",
+        COMMAND_OPTIONS(APPLY),
+        .run = commands_apply,
+    },
+    {
+        .name = "check",
+        .arguments = {"FILE...|-", 1, 256},
+        .help = "explain job files: when jobs run, in words and times; needs no agent, changes nothing",
+        .example = "check jobs.yaml",
+        COMMAND_OPTIONS(CHECK),
+        .run = commands_check,
+    },
+    {
+        .name = "export",
+        .arguments = {"", 0, 0},
+        .help = "print all jobs as YAML",
+        .example = "export > jobs.yaml",
+        .run = commands_export,
+    },
+    {
+        .name = "import",
+        .arguments = {"crontab [FILE|DIRECTORY]", 1, 2},
+        .help = "print a job file made of crontabs, for apply; nothing is changed",
+        .example = "import crontab --system > cron.yaml",
+        COMMAND_OPTIONS(IMPORT),
+        .run = commands_import,
+    },
+    {
+        .name = "edit",
+        .arguments = {"JOB", 1, 1},
+        .help = "change a job in your editor",
+        .example = "edit backup",
+        .run = commands_edit,
+    },
+    {
+        .name = "jobs",
+        .arguments = {"", 0, 0},
+        .help = "all jobs",
+        .example = "jobs",
+        .run = commands_jobs,
+    },
+    {
+        .name = "show",
+        .arguments = {"JOB", 1, 1},
+        .help = "one job: definition, owner, pauses, conflicts",
+        .example = "show backup",
+        .run = commands_show,
+    },
+    {
+        .name = "pause",
+        .arguments = {"JOB", 1, 1},
+        .help = "stop starting a job, until it is resumed",
+        .example = "pause backup --until \"mon 08:00\" --note \"disk is being replaced\"",
+        COMMAND_OPTIONS(PAUSE),
+        .run = commands_pause,
+    },
+    {
+        .name = "resume",
+        .arguments = {"JOB", 1, 1},
+        .help = "lift the pauses of a job",
+        .example = "resume backup",
+        .run = commands_resume,
+    },
+    {
+        .name = "rm",
+        .arguments = {"JOB", 1, 1},
+        .help = "delete a job; its history stays for 30 days",
+        .example = "rm backup",
+        .run = commands_rm,
+    },
+    {
+        .name = "run",
+        .arguments = {"JOB [OPTION]... [-- ARG...]", 1, 1},
+        .takes_rest = true,
+        .help = "run a job now, with other arguments if they follow",
+        .example = "run backup --wait",
+        COMMAND_OPTIONS(RUN),
+        .run = commands_run,
+    },
+    {
+        .name = "emit",
+        .arguments = {"NAME [-]", 1, 2},
+        .help = "tell the fleet that something happened; jobs with --event NAME run, each 60 times an hour "
+                "at most",
+        .example = "emit deploy --data v42",
+        COMMAND_OPTIONS(EMIT),
+        .run = commands_emit,
+    },
+    {
+        .name = "cancel",
+        .arguments = {"RUN|JOB", 1, 1},
+        .help = "end a run, or every run of a job",
+        .example = "cancel 41aa",
+        .run = commands_cancel,
+    },
+};
+
+const struct command_group command_jobs = {"Jobs", COMMANDS, COUNT_OF(COMMANDS)};
