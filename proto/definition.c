@@ -262,9 +262,10 @@ static struct hash definition_hash(const char *tag, const struct definition *def
     return hash;
 }
 
-static const char *const NEEDS[] = {"limits", "placement"}; // a build that has one has those before it
+// A build that has one has those before it.
+static const char *const NEEDS[] = {"limits", "placement", "extended-cron"};
 
-void definition_note_needs(struct definition *definition)
+void definition_note_needs(struct definition *definition, bool has_extended_expression)
 {
     bool needs_placement = definition->parts.kind || definition->retry_on || definition->group.limit;
     bool needs_limits = definition->when.count || definition->demand.count || definition->max_parallel ||
@@ -273,13 +274,23 @@ void definition_note_needs(struct definition *definition)
                         definition->success_codes || definition->success_pattern ||
                         definition->failure_pattern;
     definition->needs = needs_placement ? &NEEDS[1] : needs_limits ? &NEEDS[0] : NULL;
+    if (has_extended_expression)
+        definition->needs = &NEEDS[2];
     definition->need_count = definition->needs != NULL;
+}
+
+static bool is_met(const char *need)
+{
+    for (size_t i = 0; i < COUNT_OF(NEEDS); i++)
+        if (strcmp(need, NEEDS[i]) == 0)
+            return true;
+    return false;
 }
 
 const char *definition_find_unmet_need(const struct definition *definition)
 {
     for (size_t i = 0; i < definition->need_count; i++)
-        if (strcmp(definition->needs[i], NEEDS[0]) != 0 && strcmp(definition->needs[i], NEEDS[1]) != 0)
+        if (!is_met(definition->needs[i]))
             return definition->needs[i];
     return NULL;
 }

@@ -111,6 +111,44 @@ static void equal_expressions_are_equal_sets(void **state)
             fail_msg("'%s' is not '%s'", pairs[i][0], pairs[i][1]);
 }
 
+// The first of each pair is what the first builds refuse, so a definition has to say so.
+static void what_other_crons_write_is_understood_and_known_to_be_new(void **state)
+{
+    (void)state;
+    static const char *const pairs[][2] = {
+        {"5 4 * * *\n", "5 4 * * *"},
+        {"@daily \r\n", "@daily"},
+        {"1 5 4 * * ? *", "1 5 4 * * ?"},
+        {"@every_minute", "* * * * *"},
+        {"@minutely", "* * * * *"},
+        {"@every_second", "* * * * * *"},
+        {"0~59 * * * *", "H * * * *"},
+        {"~ ~ ~ * *", "H H H * *"},
+        {"~29 20~ * * *", "H(0-29) H(20-23) * * *"},
+        {"10~39/10,45 ~/6 * * *", "H(10-39)/10,45 H/6 * * *"},
+        {"0 0 * * mon~fri", "0 0 * * H(1-5)"},
+        {"0 0 * * 7~2", "0 0 * * H(0-2)"},
+        {"0 0 * * Monday-friday,SUNDAY", "0 0 * * 0-5"},
+        {"0 0 * * Tues,Thurs", "0 0 * * 2,4"},
+        {"0 0 * April,Sept-December *", "0 0 * 4,9-12 *"},
+        {"0 0 * * FridayL,Monday#2", "0 0 * * FRIL,MON#2"},
+    };
+    for (size_t i = 0; i < COUNT_OF(pairs); i++)
+        if (!same_meaning(pairs[i][0], pairs[i][1]) || !parsed(pairs[i][0]).is_extended ||
+            parsed(pairs[i][1]).is_extended)
+            fail_msg("'%s' is not a new way to say '%s'", pairs[i][0], pairs[i][1]);
+}
+
+static void a_plus_makes_both_day_fields_count(void **state)
+{
+    (void)state;
+    DUE_UTC("0 0 13 * +FRI", "2026-01-01 00:00:00", "2026-02-13 00:00:00", "2026-03-13 00:00:00",
+            "2026-11-13 00:00:00", "2027-08-13 00:00:00");
+    DUE_UTC("0 0 L * +SAT,SUN", "2026-01-01 00:00:00", "2026-01-31 00:00:00", "2026-02-28 00:00:00",
+            "2026-05-31 00:00:00");
+    assert_true(parsed("0 0 13 * +FRI").is_extended);
+}
+
 static void due_times_come_in_order(void **state)
 {
     (void)state;
@@ -250,7 +288,17 @@ static const struct refusal refusals[] = {
     {"", 1, "too few fields"},
     {"   ", 4, "too few fields"},
     {"* * * *", 8, "allowed are 5 (minute"},
-    {"* * * * * * *", 13, "too many fields"},
+    {"* * * * * * * *", 15, "too many fields"},
+    {"0 0 0 * * * 2027", 13, "year: '2027' is not *; a job is held to some years by --not-before"},
+    {"0 0 0 * * * */2", 13, "year: '*/2'"},
+    {"0~60 * * * *", 3, "'60' is out of range"},
+    {"1~2~3 * * * *", 4, "'~' has no meaning here"},
+    {"0~29/31 * * * *", 6, "a step of '31' is out of range; allowed are 1-30"},
+    {"0 0 +13 * FRI", 5, "'+' has no meaning here"},
+    {"0 0 13 * MON,+FRI", 14, "'+' has no meaning here"},
+    {"0 0 13 * +", 11, "a value is missing"},
+    {"0 0 1-7 * +FRI#2", 5, "no month it names has a day that fits both day fields"},
+    {"@every_hour", 1, "'@every_hour' is not known"},
     {"60 * * * *", 1, "minute: '60' is out of range; allowed are 0-59"},
     {"* 24 * * *", 3, "hour: '24'"},
     {"* * 0 * *", 5, "day of month: '0'"},
@@ -273,7 +321,7 @@ static const struct refusal refusals[] = {
     {"5* * * * *", 2, "'*' has no meaning here"},
     {"? * * * *", 1, "'?' has no meaning here"},
     {"* * * FOO *", 7, "'FOO' is not one of the names; allowed are 1-12, JAN-DEC"},
-    {"* * * * MONDAY", 9, "'MONDAY' is not one of the names"},
+    {"* * * * MONDAYS", 9, "'MONDAYS' is not one of the names"},
     {"* * * JAN-BAR *", 11, "'BAR'"},
     {"MON * * * *", 1, "'MON' is not a number"},
     {"* * L-31 * *", 7, "a number of days before the last of '31' is out of range; allowed are 1-30"},
@@ -318,14 +366,14 @@ static const struct refusal refusals[] = {
     {"@daily 5", 1, "is not known"},
     {"CRON_TZ=UTC 0 0 * * *", 1, "--zone"},
     {"TZ=Asia/Tokyo 0 0 * * *", 1, "--zone"},
-    {"* * * * *\n", 10, "'\\x0a' has no meaning here"},
+    {"* * * * *\n*", 10, "'\\x0a' has no meaning here"},
     {"\x1b[31m * * * *", 1, "minute: '\\x1b'"},
     {"* * * * \xff", 9, "'\\xff' has no meaning here"},
     {"* * * * \xc2\x9b", 9, "'\\xc2\\x9b' has no meaning here"},
     {"* * * * \xc3", 9, "'\\xc3' has no meaning here"},
     {"@\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc", 1,
      "'@\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc' is not known"},
-    {"@fortnightly", 1, "@hourly, and @every DUR and @reboot"},
+    {"@fortnightly", 1, "@every_minute, and @every DUR and @reboot"},
     {"* * * * \xc3\xa4", 9, "'\xc3\xa4' has no meaning here"},
     {"0 0 30 2 *", 5, "can never fire: the month it names has at most 29 days, so day 30 never comes"},
     {"0 0 0 31 2,4 *", 7, "can never fire: the months it names have at most 30 days, so day 31"},
@@ -428,6 +476,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(equal_expressions_are_equal_sets),
+        cmocka_unit_test(what_other_crons_write_is_understood_and_known_to_be_new),
+        cmocka_unit_test(a_plus_makes_both_day_fields_count),
         cmocka_unit_test(due_times_come_in_order),
         cmocka_unit_test(the_year_2100_has_no_leap_day),
         cmocka_unit_test(two_restricted_day_fields_are_either_or),

@@ -73,6 +73,10 @@ static const struct explained expressions[] = {
     {"* * * 12 *", "every minute in December"},
     // Both.
     {"0 0 13 * FRI", "at 00:00 on day 13 or on Fridays (both day fields set: either fits)"},
+    {"0 0 13 * +FRI", "at 00:00 on day 13 of the month, but only on Fridays"},
+    {"0 0 1-7 3 +MON-FRI", "at 00:00 on days 1 to 7 of March, but only on weekdays"},
+    {"0 0 * * +FRI", "at 00:00 on every Friday"},
+    {"5~5 3 * * *", "at 03:05 every day (~: chosen by the job's name)"},
     {"0 0 L 3 MON#1",
      "at 00:00 on the last day or on the first Monday in March (both day fields set: either fits)"},
     {"0 0 */2 * FRI",

@@ -256,6 +256,24 @@ static void wrong_triggers_point_at_the_column(void **state)
     refused(LINE_3("{every: 5m, expires: ^5m, run: [x]}"), "goes with `at`");
 }
 
+// An older node says `denied: needs extended-cron` then, and not that the expression is wrong.
+static void expressions_that_the_first_builds_refuse_are_named_as_a_need(void **state)
+{
+    (void)state;
+    struct job_set set;
+    read_text(HEAD "  a: {cron: \"0 0 13 * +FRI\", run: [x]}\n"
+                   "  b: {every: 1h, blackout: [{cron: \"0 8 * * Monday\", for: 1h}], run: [x]}\n"
+                   "  c: {cron: \"0 0 13 * FRI\\n\", run: [x]}\n",
+              &set);
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(set.jobs[i].definition.need_count, 1);
+        assert_null(definition_find_unmet_need(&set.jobs[i].definition));
+    }
+    assert_string_equal(set.jobs[2].definition.triggers[0].expression, "0 0 13 * FRI");
+    assert_int_equal(set.jobs[2].definition.need_count, 0);
+    job_set_deinit(&set);
+}
+
 static void a_job_needs_exactly_one_command(void **state)
 {
     (void)state;
@@ -597,6 +615,7 @@ int main(void)
         cmocka_unit_test(what_bends_due_times_is_checked),
         cmocka_unit_test(a_star_without_quotes_is_explained),
         cmocka_unit_test(wrong_triggers_point_at_the_column),
+        cmocka_unit_test(expressions_that_the_first_builds_refuse_are_named_as_a_need),
         cmocka_unit_test(a_job_needs_exactly_one_command),
         cmocka_unit_test(names_hold_no_newline_or_escape),
         cmocka_unit_test(what_is_said_twice_is_refused),

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/core/calendar/ascii.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/shorthand.h"
 #include "node/core/calendar/trigger_error.h"
@@ -60,6 +61,9 @@ bool job_trigger_cron(struct job_reading *reading, const struct job_file_node *n
     struct trigger_error error;
     if (!job_value_text(&reading->value, node, LIMIT_CRON_SIZE_MAX, &trigger.expression))
         return false;
+    // A block of YAML brings the end of its line along.
+    trigger.expression = arena_text(reading->value.arena,
+                                    bytes_of(trigger.expression, ascii_trimmed_size(trigger.expression)));
     switch (shorthand_read(trigger.expression, &trigger.period_ms, &error)) {
     case SHORTHAND_EVERY:
         trigger.kind = DEFINITION_EVERY;

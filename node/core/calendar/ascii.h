@@ -24,6 +24,22 @@ static inline bool ascii_is_blank(char c)
     return c == ' ' || c == '\t';
 }
 
+// Blanks, and what ends a line.
+static inline bool ascii_is_space(char c)
+{
+    return ascii_is_blank(c) || c == '\n' || c == '\r';
+}
+
+// The size of a text without the spaces at its end.
+static inline size_t ascii_trimmed_size(const char *text)
+{
+    size_t size = 0;
+    for (size_t i = 0; text[i]; i++)
+        if (!ascii_is_space(text[i]))
+            size = i + 1;
+    return size;
+}
+
 // Does the text begin with the (upper-case) word, in any case?
 static inline bool ascii_begins_with(const char *text, const char *word)
 {

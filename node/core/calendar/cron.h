@@ -1,9 +1,10 @@
 // cron.h - cron expressions: what they mean, and when they are due next.
 //
-// Five fields (minute, hour, day of month, month, day of week) or six (second first), cut by blanks; what a
-// field may say stands in cron_field.h, which days L, W and # name and how the two day fields are joined in
-// cron_days.h. `@yearly @annually @monthly @weekly @daily @midnight @hourly` stand for the usual lines of
-// zeroes (a spread `@hourly` is written `H * * * *`). `@every` and `@reboot` are triggers of other kinds
+// Five fields (minute, hour, day of month, month, day of week), six (second first) or seven (then a year,
+// which has to be `*`), cut by blanks; the end of a line may follow. What a field may say stands in
+// cron_field.h, which days L, W and # name and how the two day fields are joined in cron_days.h. `@yearly
+// @annually @monthly @weekly @daily @midnight @hourly @every_minute @minutely @every_second` stand for the
+// usual lines (a spread `@hourly` is written `H * * * *`). `@every` and `@reboot` are triggers of other kinds
 // (shorthand.h). An expression for which no day ever comes is refused.
 //
 // DST. An expression whose hour field has a `*` or `H/n` or names every hour follows the wall clock as it
@@ -35,6 +36,8 @@ struct cron {
     struct cron_days days;
     bool is_real_time; // hours: follows the wall clock as it runs
     bool is_spread;    // has an H: another job's name means other times
+    bool has_tilde;    // the H is written ~
+    bool is_extended;  // the first builds refuse it: a year, a line's end, @every_minute, ~, +, a long name
 };
 
 // `job_name` ("namespace/name") is what H spreads by; an expression without H is the same for all. Refuses

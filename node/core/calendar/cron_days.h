@@ -12,8 +12,9 @@
 //
 // Both day fields: what they name is joined by Vixie's rule. L, W, # and H are restrictions like any
 // number; a field with a * or ? restricts nothing by itself. Two restricted fields: a day that fits either
-// is due. Otherwise it has to fit both.
-// Source: crontab(5) of Vixie cron 3.0; L, W and # as in the Quartz scheduler, with lists of them.
+// is due. Otherwise it has to fit both; so it has with a + before the weekdays: `13 * +FRI`.
+// Source: crontab(5) of Vixie cron 3.0; L, W and # as in the Quartz scheduler, with lists of them; + as
+// in the Open Cron Pattern Specification.
 #ifndef NODE_CORE_CALENDAR_CRON_DAYS_H
 #define NODE_CORE_CALENDAR_CRON_DAYS_H
 
@@ -34,6 +35,7 @@ struct cron_days {
     uint8_t nth_weekdays[CRON_DAYS_NTH_MAX]; // [0]: the first of the month
     bool days_free;                          // the field has a * (or ?)
     bool weekdays_free;
+    bool needs_both; // there is a +
 };
 
 // The fitting days of a month of this shape as bits 1-31; whether the month itself fits is not asked.

@@ -15,20 +15,24 @@ struct rules {
     const char *name;
     const char *allowed;
     int32_t low;
-    int32_t count; // of different values from low on
-    int32_t last;  // the highest number that may be written: 7 is one more name of Sunday
-    const char *names;
+    int32_t count;            // of different values from low on
+    int32_t last;             // the highest number that may be written: 7 is one more name of Sunday
+    const char *const *names; // of the values from low on
 };
+
+static const char *const months[] = {"JANUARY", "FEBRUARY", "MARCH",     "APRIL",   "MAY",      "JUNE",
+                                     "JULY",    "AUGUST",   "SEPTEMBER", "OCTOBER", "NOVEMBER", "DECEMBER"};
+static const char *const weekdays[] = {"SUNDAY",   "MONDAY", "TUESDAY", "WEDNESDAY",
+                                       "THURSDAY", "FRIDAY", "SATURDAY"};
 
 static const struct rules all_rules[CRON_FIELD_COUNT] = {
     {"second", "0-59, ranges, lists, steps, * and H", 0, 60, 59, NULL},
     {"minute", "0-59, ranges, lists, steps, * and H", 0, 60, 59, NULL},
     {"hour", "0-23, ranges, lists, steps, * and H", 0, 24, 23, NULL},
     {"day of month", "1-31, ranges, lists, steps, *, ?, H, L, L-3, 15W and LW", 1, 31, 31, NULL},
-    {"month", "1-12, JAN-DEC, ranges, lists, steps, * and H", 1, 12, 12,
-     "JANFEBMARAPRMAYJUNJULAUGSEPOCTNOVDEC"},
-    {"day of week", "0-7 (0 and 7 are Sunday), SUN-SAT, ranges, lists, steps, *, ?, H, 5L and MON#2", 0, 7, 7,
-     "SUNMONTUEWEDTHUFRISAT"},
+    {"month", "1-12, JAN-DEC, ranges, lists, steps, * and H", 1, 12, 12, months},
+    {"day of week", "0-7 (0 and 7 are Sunday), SUN-SAT, ranges, lists, steps, *, ?, H, 5L, MON#2 and +FRI", 0,
+     7, 7, weekdays},
 };
 
 // One field being read.
@@ -40,6 +44,7 @@ struct reading {
     size_t end; // of this field
     const char *job_name;
     struct trigger_error *error;
+    bool has_long_name;
 };
 
 static char peek(const struct reading *reading)
@@ -91,15 +96,17 @@ static bool read_number(struct reading *reading, int32_t *ret)
     return true;
 }
 
-// The name that begins here, as a place in the list of names; -1: none.
-static int32_t find_name(const struct reading *reading)
+// The name that begins with the next `size` letters, as a place in the list of names; -1: none.
+static int32_t find_name(const struct reading *reading, size_t size)
 {
     const char *given = reading->text + reading->at;
-    const char *names = reading->rules->names;
-    for (int32_t i = 0; names && i < reading->rules->count; i++, names += NAME_LENGTH)
-        if (ascii_upper(given[0]) == names[0] && ascii_upper(given[1]) == names[1] &&
-            ascii_upper(given[2]) == names[2])
+    for (int32_t i = 0; reading->rules->names && i < reading->rules->count; i++) {
+        size_t same = 0;
+        while (same < size && ascii_upper(given[same]) == reading->rules->names[i][same])
+            same++;
+        if (same == size)
             return i;
+    }
     return -1;
 }
 
@@ -108,13 +115,15 @@ static bool read_name(struct reading *reading, int32_t *ret)
     size_t start = reading->at, end = letters_end(reading);
     if (end - start < NAME_LENGTH)
         return refuse_next(reading);
-    bool has_l = reading->kind == CRON_FIELD_WEEKDAY && end - start == NAME_LENGTH + 1 &&
+    bool has_l = reading->kind == CRON_FIELD_WEEKDAY && end - start > NAME_LENGTH &&
                  ascii_upper(reading->text[end - 1]) == 'L'; // FRIL
-    int32_t name = end - start == NAME_LENGTH || has_l ? find_name(reading) : -1;
+    size_t size = end - start - has_l;
+    int32_t name = find_name(reading, size);
     if (name < 0)
         return refuse(reading, start, end,
                       reading->rules->names ? "is not one of the names" : "is not a number");
-    reading->at = start + NAME_LENGTH;
+    reading->at = start + size;
+    reading->has_long_name |= size > NAME_LENGTH;
     *ret = reading->rules->low + name;
     return true;
 }
@@ -202,15 +211,12 @@ static bool read_brackets(struct reading *reading, int32_t *first, int32_t *last
            trigger_error_set(reading->error, reading->at + 1, "%s: a ) is missing", reading->rules->name);
 }
 
-// Behind the H.
-static bool read_spread(struct reading *reading, struct cron_field *field)
+// Chooses within first-last, by the step that may follow. has_range: these were written.
+static bool choose(struct reading *reading, int32_t first, int32_t last, bool has_range,
+                   struct cron_field *field)
 {
     const struct rules *rules = reading->rules;
-    int32_t first = rules->low, last = rules->low + rules->count - 1, step = 0;
-    bool has_range = take(reading, '(');
-    if (has_range && !read_brackets(reading, &first, &last))
-        return false;
-    int32_t count = count_in(rules, first, last);
+    int32_t count = count_in(rules, first, last), step = 0;
     if (take(reading, '/') && !read_step(reading, count, &step))
         return false;
     int32_t choices = step ? step : count;
@@ -221,6 +227,26 @@ static bool read_spread(struct reading *reading, struct cron_field *field)
     field->is_spread = true;
     field->is_stepped_spread |= step && !has_range;
     return true;
+}
+
+// Behind the H.
+static bool read_spread(struct reading *reading, struct cron_field *field)
+{
+    int32_t first = reading->rules->low, last = first + reading->rules->count - 1;
+    bool has_range = take(reading, '(');
+    return (!has_range || read_brackets(reading, &first, &last)) &&
+           choose(reading, first, last, has_range, field);
+}
+
+// Behind the ~. has_first: `first` stood before it.
+static bool read_tilde(struct reading *reading, int32_t first, bool has_first, struct cron_field *field)
+{
+    int32_t last = reading->rules->low + reading->rules->count - 1;
+    bool has_last = ascii_is_digit(peek(reading)) || ascii_is_letter(peek(reading));
+    field->has_tilde = true;
+    if (has_last && !read_value(reading, &last))
+        return false;
+    return choose(reading, first, last, has_first || has_last, field);
 }
 
 // Behind the L of a day of month.
@@ -265,6 +291,8 @@ static bool read_range(struct reading *reading, struct cron_field *field)
         return false;
     if (is_done)
         return true;
+    if (take(reading, '~'))
+        return read_tilde(reading, first, true, field);
     bool is_single = !take(reading, '-');
     last = first;
     if (!is_single && !read_value(reading, &last))
@@ -295,6 +323,8 @@ static bool read_item(struct reading *reading, struct cron_field *field)
         field->values |= bits_of(rules, rules->low, rules->count, step);
         return true;
     }
+    if (take(reading, '~'))
+        return read_tilde(reading, rules->low, false, field);
     if (is_word && take(reading, 'H'))
         return read_spread(reading, field);
     if (reading->kind == CRON_FIELD_DAY && take(reading, 'L'))
@@ -330,14 +360,15 @@ bool cron_field_read(enum cron_field_kind kind, const struct cron_field_text *wh
                      struct cron_field *ret, struct trigger_error *ret_error)
 {
     struct reading reading = {kind,       &all_rules[kind], where->text, where->start,
-                              where->end, job_name,         ret_error};
-    struct cron_field field = {0};
+                              where->end, job_name,         ret_error,   false};
+    struct cron_field field = {.has_plus = kind == CRON_FIELD_WEEKDAY && take(&reading, '+')};
     do {
         if (!read_item(&reading, &field))
             return false;
     } while (take(&reading, ','));
     if (reading.at < reading.end)
         return refuse_rest(&reading, &field);
+    field.has_long_name = reading.has_long_name;
     *ret = field;
     return true;
 }

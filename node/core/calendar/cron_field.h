@@ -7,7 +7,9 @@
 //   day of week only: `5L`, `FRIL`, `MON#2`, `5#3`                              (cron_days.h)
 //   H  one value, the same for ever for this job; `H(0-29)` one of a range; `H/15` and `H(0-29)/10` every
 //      15th from a value among the first 15 on. So a thousand jobs with `H * * * *` do not meet.
-// Months and weekdays have names too, in any case, like L, W and H.
+//   ~  H as OpenBSD and cronie write it: `0~29`, `~29`, `30~`, `~`, `0~59/15`. They draw anew at each start.
+// Months and weekdays have names too, whole or from three letters on; in any case, like L, W and H. The day
+// of week may begin with a + (cron_days.h).
 //
 // H is BLAKE2b of (job name, field) modulo the count of values, so all nodes agree, the fields of one job
 // differ, and nothing but a new name of the job changes it. Day of month: without a range of its own H stays
@@ -43,8 +45,11 @@ struct cron_field {
     uint8_t last_weekdays;
     uint8_t nth_weekdays[CRON_DAYS_NTH_MAX];
     bool is_free;           // has a * or ?
-    bool is_spread;         // has an H
+    bool is_spread;         // has an H or ~
     bool is_stepped_spread; // has an H/n over all values: a shifted */n
+    bool has_tilde;
+    bool has_plus;
+    bool has_long_name; // of more than three letters
 };
 
 bool cron_field_read(enum cron_field_kind kind, const struct cron_field_text *where, const char *job_name,

@@ -8,21 +8,23 @@
 
 enum {
     QUOTE_SIZE_MAX = 20,
+    YEAR_INDEX = CRON_FIELD_COUNT,
+    SPAN_COUNT_MAX = YEAR_INDEX + 2, // one more than an expression has tells that there are too many
 };
 
-// Cuts the text at blanks. One more than a cron expression has tells that there are too many.
+// Cuts the text at blanks.
 static size_t split(const char *text, struct cron_field_text *spans)
 {
     size_t count = 0;
-    size_t at = 0;
-    while (count <= CRON_FIELD_COUNT) {
+    size_t at = 0, size = ascii_trimmed_size(text);
+    while (count < SPAN_COUNT_MAX) {
         while (ascii_is_blank(text[at]))
             at++;
-        if (!text[at])
+        if (at >= size)
             break;
         spans[count].text = text;
         spans[count].start = at;
-        while (text[at] && !ascii_is_blank(text[at]))
+        while (at < size && !ascii_is_blank(text[at]))
             at++;
         spans[count++].end = at;
     }
@@ -46,12 +48,16 @@ static struct cron cron_of(const struct cron_field *fields)
                  .weekdays = (uint8_t)weekday->values,
                  .last_weekdays = weekday->last_weekdays,
                  .days_free = day->is_free,
-                 .weekdays_free = weekday->is_free},
+                 .weekdays_free = weekday->is_free,
+                 .needs_both = weekday->has_plus},
         .is_real_time = hour->is_free || hour->is_stepped_spread || hour->values == every_hour,
     };
     memcpy(cron.days.nth_weekdays, weekday->nth_weekdays, sizeof cron.days.nth_weekdays);
-    for (size_t i = 0; i < CRON_FIELD_COUNT; i++)
+    for (size_t i = 0; i < CRON_FIELD_COUNT; i++) {
         cron.is_spread |= fields[i].is_spread;
+        cron.has_tilde |= fields[i].has_tilde;
+        cron.is_extended |= fields[i].has_tilde || fields[i].has_plus || fields[i].has_long_name;
+    }
     return cron;
 }
 
@@ -82,24 +88,43 @@ static bool refuse_never(const struct cron_days *days, size_t column, struct tri
         is_one ? "month" : "months", is_one ? "has" : "have", (int)length, __builtin_ctz(before));
 }
 
+static bool check_count(const char *text, const struct cron_field_text *spans, size_t count,
+                        struct trigger_error *ret_error)
+{
+    bool is_over = count == SPAN_COUNT_MAX;
+    if (is_over || count < CRON_FIELD_COUNT - 1)
+        return trigger_error_set(ret_error, is_over ? spans[count - 1].start + 1 : strlen(text) + 1,
+                                 "%s fields; allowed are 5 (minute, hour, day of month, month, day of week), "
+                                 "6 (second first) or 7 (then * for the year)",
+                                 is_over ? "too many" : "too few");
+    if (count <= YEAR_INDEX)
+        return true;
+    const char *year = text + spans[YEAR_INDEX].start;
+    size_t size = spans[YEAR_INDEX].end - spans[YEAR_INDEX].start;
+    return (size == 1 && *year == '*') ||
+           trigger_error_set(
+               ret_error, spans[YEAR_INDEX].start + 1,
+               "year: '%.*s' is not *; a job is held to some years by --not-before and --not-after "
+               "(not_before: and not_after: in a job file)",
+               trigger_error_quoted(year, size, QUOTE_SIZE_MAX), year);
+}
+
 static bool parse_fields(const char *text, const char *job_name, struct cron *ret,
                          struct trigger_error *ret_error)
 {
-    struct cron_field_text spans[CRON_FIELD_COUNT + 1];
+    struct cron_field_text spans[SPAN_COUNT_MAX];
     struct cron_field fields[CRON_FIELD_COUNT] = {{.values = 1}};
     size_t count = split(text, spans);
-    if (count != CRON_FIELD_COUNT && count != CRON_FIELD_COUNT - 1)
-        return trigger_error_set(
-            ret_error, count > CRON_FIELD_COUNT ? spans[CRON_FIELD_COUNT].start + 1 : strlen(text) + 1,
-            "%s fields; allowed are 5 (minute, hour, day of month, month, day of week) or 6 (second first)",
-            count > CRON_FIELD_COUNT ? "too many" : "too few");
-    size_t skipped = CRON_FIELD_COUNT - count;
+    if (!check_count(text, spans, count, ret_error))
+        return false;
+    size_t skipped = count < CRON_FIELD_COUNT;
     for (size_t i = skipped; i < CRON_FIELD_COUNT; i++)
         if (!cron_field_read((enum cron_field_kind)i, &spans[i - skipped], job_name, &fields[i], ret_error))
             return false;
     struct cron cron = cron_of(fields);
     if (!cron_days_come(&cron.days))
         return refuse_never(&cron.days, spans[CRON_FIELD_DAY - skipped].start + 1, ret_error);
+    cron.is_extended |= count > YEAR_INDEX;
     *ret = cron;
     return true;
 }
@@ -112,26 +137,33 @@ static bool is_word(const char *text, size_t size, const char *word)
 static bool parse_name(const char *text, size_t start, struct cron *ret, struct trigger_error *ret_error)
 {
     static const char *const names[][2] = {
-        {"@YEARLY", "0 0 1 1 *"}, {"@ANNUALLY", "0 0 1 1 *"}, {"@MONTHLY", "0 0 1 * *"},
-        {"@WEEKLY", "0 0 * * 0"}, {"@DAILY", "0 0 * * *"},    {"@MIDNIGHT", "0 0 * * *"},
+        {"@YEARLY", "0 0 1 1 *"},
+        {"@ANNUALLY", "0 0 1 1 *"},
+        {"@MONTHLY", "0 0 1 * *"},
+        {"@WEEKLY", "0 0 * * 0"},
+        {"@DAILY", "0 0 * * *"},
+        {"@MIDNIGHT", "0 0 * * *"},
         {"@HOURLY", "0 * * * *"},
+        // With a year, for they came with it (is_extended).
+        {"@EVERY_MINUTE", "0 * * * * * *"},
+        {"@MINUTELY", "0 * * * * * *"},
+        {"@EVERY_SECOND", "* * * * * * *"},
     };
     const char *name = text + start;
-    size_t size = strlen(name);
-    while (size && ascii_is_blank(name[size - 1]))
-        size--;
+    size_t size = ascii_trimmed_size(name);
+    bool is_every = ascii_begins_with(name, "@EVERY") && name[strlen("@EVERY")] != '_';
     for (size_t i = 0; i < COUNT_OF(names); i++)
         if (is_word(name, size, names[i][0]))
             return parse_fields(names[i][1], "", ret, ret_error);
-    if (ascii_begins_with(name, "@EVERY") || is_word(name, size, "@REBOOT"))
-        return trigger_error_set(ret_error, start + 1,
-                                 "'%.*s' is not a time of the calendar but a trigger of another kind (%s)",
-                                 trigger_error_quoted(name, size, QUOTE_SIZE_MAX), name,
-                                 ascii_begins_with(name, "@EVERY") ? "every" : "boot");
-    return trigger_error_set(ret_error, start + 1,
-                             "'%.*s' is not known; allowed are @yearly @annually @monthly @weekly @daily "
-                             "@midnight @hourly, and @every DUR and @reboot as triggers of their own",
-                             trigger_error_quoted(name, size, QUOTE_SIZE_MAX), name);
+    if (is_every || is_word(name, size, "@REBOOT"))
+        return trigger_error_set(
+            ret_error, start + 1, "'%.*s' is not a time of the calendar but a trigger of another kind (%s)",
+            trigger_error_quoted(name, size, QUOTE_SIZE_MAX), name, is_every ? "every" : "boot");
+    return trigger_error_set(
+        ret_error, start + 1,
+        "'%.*s' is not known; allowed are @yearly @annually @monthly @weekly @daily "
+        "@midnight @hourly @every_minute, and @every DUR and @reboot as triggers of their own",
+        trigger_error_quoted(name, size, QUOTE_SIZE_MAX), name);
 }
 
 bool cron_parse(const char *text, const char *job_name, struct cron *ret, struct trigger_error *ret_error)
@@ -147,7 +179,9 @@ bool cron_parse(const char *text, const char *job_name, struct cron *ret, struct
         return trigger_error_set(ret_error, start + 1,
                                  "a time zone does not belong into the expression; give it as --zone "
                                  "(zone: in a job file)");
-    if (text[start] == '@')
-        return parse_name(text, start, ret, ret_error);
-    return parse_fields(text, job_name, ret, ret_error);
+    if (text[start] == '@' ? !parse_name(text, start, ret, ret_error)
+                           : !parse_fields(text, job_name, ret, ret_error))
+        return false;
+    ret->is_extended |= strpbrk(text, "\r\n") != NULL;
+    return true;
 }

@@ -15,11 +15,9 @@ struct span {
 
 static struct span trim(const char *text, size_t from)
 {
-    struct span span = {from, from + strlen(text + from)};
-    while (ascii_is_blank(text[span.start]))
+    struct span span = {from, from + ascii_trimmed_size(text + from)};
+    while (span.start < span.end && ascii_is_blank(text[span.start]))
         span.start++;
-    while (span.end > span.start && ascii_is_blank(text[span.end - 1]))
-        span.end--;
     return span;
 }
 
@@ -27,7 +25,7 @@ static struct span trim(const char *text, size_t from)
 static size_t word_size(const char *text, const char *word)
 {
     size_t size = strlen(word);
-    return ascii_begins_with(text, word) && (!text[size] || ascii_is_blank(text[size])) ? size : 0;
+    return ascii_begins_with(text, word) && (!text[size] || ascii_is_space(text[size])) ? size : 0;
 }
 
 static bool read_period(const char *text, size_t from, uint64_t *ret_ms, struct trigger_error *ret_error)

@@ -343,6 +343,11 @@ static void add_day_fields(const struct cron_days *days, const char *all, struct
     } else if (right_all) {
         say_days(phrase, days);
         say_months(phrase, days, true);
+    } else if (days->needs_both) {
+        say_days(phrase, days);
+        say_months(phrase, days, true);
+        phrase_add(phrase, ", but only ");
+        say_weekdays(phrase, days, false);
     } else {
         say_days(phrase, days);
         phrase_add(phrase, "%s", is_either ? " or " : " and also ");
@@ -368,7 +373,7 @@ void explain_cron(const struct cron *cron, const char *zone_name, char *out)
     phrase_init(&phrase, out, EXPLAIN_TEXT_SIZE);
     add_day_fields(&cron->days, add_times(&phrase, &times), &phrase);
     if (cron->is_spread)
-        phrase_add(&phrase, " (H: chosen by the job's name)");
+        phrase_add(&phrase, " (%c: chosen by the job's name)", cron->has_tilde ? '~' : 'H');
     add_zone(&phrase, zone_name);
 }
 
