@@ -8,6 +8,7 @@ static const struct command_option INIT[] = {
     {"label", "K=V", true, "a label of this node, for --where"},
     {"fleet", "NAME", false, "what the fleet is called (default: like the node)"},
     {"passphrase", NULL, false, "seal your keys with a passphrase"},
+    {"service", NULL, false, "and run the agent as a service, which starts with the machine"},
 };
 
 static const struct command_option AGENT[] = {
@@ -37,6 +38,7 @@ static const struct command_option JOIN[] = {
     {"at", "HOST:PORT", true, "where the inviting node is, if it is no longer where the token says"},
     {"name", "NAME", false, "what this machine is called (default: its host name)"},
     {"anew", NULL, false, "give up the node that lived here, its keys and history, and start as a new one"},
+    {"service", NULL, false, "and run the agent as a service, which starts with the machine"},
 };
 
 static const struct command_option DRAIN[] = {
@@ -84,6 +86,13 @@ static const struct command COMMANDS[] = {
         .example = "agent --listen 192.0.2.7:5289",
         COMMAND_OPTIONS(AGENT),
         .run = commands_agent,
+    },
+    {
+        .name = "service",
+        .arguments = {"install|remove|show [MANAGER]", 1, 2},
+        .help = "let systemd, openrc or procd start the agent with the machine",
+        .example = "service install",
+        .run = commands_service,
     },
     {
         .name = "invite",

@@ -38,6 +38,7 @@ int commands_resume(const struct command_line *line);
 int commands_rm(const struct command_line *line);
 int commands_run(const struct command_line *line);
 int commands_runs(const struct command_line *line);
+int commands_service(const struct command_line *line);
 int commands_show(const struct command_line *line);
 int commands_status(const struct command_line *line);
 int commands_timeline(const struct command_line *line);

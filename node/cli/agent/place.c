@@ -30,7 +30,10 @@ char *place_dir(const struct command_line *line)
     const char *chosen = find_chosen(line, "dir", "KATYDID_DIR");
     if (chosen)
         return base_copy_text(chosen);
-    return geteuid() == 0 ? base_copy_text("/var/lib/katydid") : print_new("%s/.local/share/katydid", home());
+    if (geteuid() == 0)
+        return base_copy_text(access("/etc/openwrt_release", F_OK) == 0 ? PLACE_OPENWRT_DIR
+                                                                        : PLACE_SYSTEM_DIR);
+    return print_new("%s/.local/share/katydid", home());
 }
 
 char *place_keys(const struct command_line *line, const struct fleet_id *fleet)

@@ -5,7 +5,10 @@
 #include "node/cli/command_line.h"
 #include "proto/ids.h"
 
-// --dir, else $KATYDID_DIR, else /var/lib/katydid for root, else ~/.local/share/katydid. free() it.
+#define PLACE_SYSTEM_DIR  "/var/lib/katydid"
+#define PLACE_OPENWRT_DIR "/etc/katydid/node" // its /var is in memory
+
+// --dir, else $KATYDID_DIR, else one of those for root, else ~/.local/share/katydid. free() it.
 char *place_dir(const struct command_line *line);
 // --keys, else $KATYDID_KEYS, else ~/.config/katydid/<first 16 hexadecimal digits of the fleet id>. free()
 // it.

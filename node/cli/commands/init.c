@@ -10,6 +10,7 @@
 #include "node/cli/agent/passphrase.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/service.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
@@ -194,10 +195,12 @@ static void print_made(const struct command_line *line, const struct making *mak
                KEYSTORE_SPARE_FILE);
     print_line("           move the two root keys off this machine, to two places you will find again: they "
                "decide who may sign, and nobody can make new ones");
-    print_line("next       katydid agent%s%s", command_line_has(line, "dir") ? " --dir " : "",
-               command_line_has(line, "dir") ? directory : "");
-    print_line("           katydid add hello --every 1m%s --shell \"echo hello\"",
+    char *advice = service_advice(line, directory);
+    if (advice)
+        print_line("next       %s", advice);
+    print_line("%s       katydid add hello --every 1m%s --shell \"echo hello\"", advice ? "    " : "next",
                place_user() ? "" : " --user root");
+    free(advice);
 }
 
 static int make_and_save(const struct command_line *line, struct making *making, const struct agent_dir *dir)
@@ -217,6 +220,8 @@ int commands_init(const struct command_line *line)
     struct making making = {0};
     struct agent_dir dir;
     int status = read_options(line, &making);
+    if (status == COMMAND_DONE)
+        status = service_prepare(line);
     if (status == COMMAND_DONE) {
         char *path = place_dir(line);
         status =
@@ -225,5 +230,5 @@ int commands_init(const struct command_line *line)
         free(path);
     }
     forget(&making);
-    return status;
+    return status == COMMAND_DONE ? service_finish(line) : status;
 }

@@ -18,6 +18,7 @@
 #include "node/cli/agent/place.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/leave.h"
+#include "node/cli/commands/service.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
@@ -342,8 +343,10 @@ static void print_joined(const struct command_line *line, const struct joining *
     for (size_t i = 0; i < self->labels.count; i++)
         print_line("%s %s=%s", i ? "      " : "labels", self->labels.items[i].key,
                    self->labels.items[i].value);
-    print_line("next   katydid agent%s%s", command_line_has(line, "dir") ? " --dir " : "",
-               command_line_has(line, "dir") ? joining->dir.path : "");
+    char *advice = service_advice(line, joining->dir.path);
+    if (advice)
+        print_line("next   %s", advice);
+    free(advice);
 }
 
 static int join(const struct command_line *line, struct joining *joining)
@@ -400,6 +403,8 @@ int commands_join(const struct command_line *line)
         status = read_token(line, &joining.token);
     if (status == COMMAND_DONE)
         status = take_places(line, &joining.token);
+    if (status == COMMAND_DONE)
+        status = service_prepare(line);
     char *path = place_dir(line), *former = NULL;
     if (status == COMMAND_DONE && command_line_has(line, "anew") && !joining.is_chosen)
         name_copy(line, path, joining.name);
@@ -417,7 +422,7 @@ int commands_join(const struct command_line *line)
     free(path);
     free(former);
     forget(&joining);
-    return status;
+    return status == COMMAND_DONE ? service_finish(line) : status;
 }
 
 // ---- rejoin: tells the agent where a node of its fleet is now, after all it knew of have moved ----

@@ -16,7 +16,6 @@
 
 #include "node/io/file.h"
 
-static const char NETWORK_USER[] = "katydid";
 static const char LEFT_FILE[] = "left";
 static const char LEAVING_FILE[] = "leaving";
 
@@ -138,7 +137,8 @@ static void choose_network_user(struct agent_dir *dir)
     char memory[4096];
     if (geteuid() != 0 || !others_can_reach(dir->path))
         return;
-    if (getpwnam_r(NETWORK_USER, &entry, memory, sizeof memory, &found) == 0 && found && found->pw_uid != 0) {
+    if (getpwnam_r(AGENT_DIR_NETWORK_USER, &entry, memory, sizeof memory, &found) == 0 && found &&
+        found->pw_uid != 0) {
         dir->network_user = found->pw_uid;
         dir->network_group = found->pw_gid;
     }
@@ -317,6 +317,32 @@ int agent_dir_open(struct agent_dir *dir, const char *path)
     if (r == 0)
         r = take_lock(dir);
     return r;
+}
+
+// A network process may have put links there: none is followed, and a file with a second name is left.
+static bool give_file(const struct agent_dir *dir, const char *name)
+{
+    struct stat status;
+    if (fstatat(dir->net, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
+        return false;
+    return !S_ISREG(status.st_mode) || status.st_nlink != 1 ||
+           fchownat(dir->net, name, dir->network_user, dir->network_group, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+int agent_dir_give_net(struct agent_dir *dir)
+{
+    if (agent_dir_has_own_network_user(dir))
+        return 0;
+    choose_network_user(dir);
+    DIR *folder = fdopendir(openat(dir->net, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    bool is_given = folder != NULL;
+    for (const struct dirent *entry; is_given && (entry = readdir(folder));)
+        is_given = give_file(dir, entry->d_name);
+    is_given = is_given && fchown(dir->net, dir->network_user, dir->network_group) == 0;
+    int outcome = is_given ? 0 : refuse_errno(dir, "net");
+    if (folder)
+        closedir(folder);
+    return outcome;
 }
 
 // Through /proc, because the name of a socket may be 107 bytes long and DIR may be deeper than that.

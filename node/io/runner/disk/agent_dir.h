@@ -17,6 +17,8 @@
 
 #include "proto/base.h"
 
+#define AGENT_DIR_NETWORK_USER "katydid"
+
 enum {
     AGENT_DIR_ABSENT = 1, // no agent lives there
     AGENT_DIR_TAKEN,      // create: one lives there already
@@ -59,6 +61,8 @@ bool agent_dir_is_asked_to_leave(const struct agent_dir *dir);
 int agent_dir_mark_left(const struct agent_dir *dir) WARN_UNUSED;
 bool agent_dir_has_left(const struct agent_dir *dir);
 
+// Gives net/ of an open DIR to the network user, where there is one by now. 0 or AGENT_DIR_REFUSED.
+int agent_dir_give_net(struct agent_dir *dir) WARN_UNUSED;
 // True when the network process will not share the runner's uid.
 bool agent_dir_has_own_network_user(const struct agent_dir *dir);
 

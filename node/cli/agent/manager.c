@@ -1,0 +1,174 @@
+#include "node/cli/agent/manager.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#define HEAD MANAGER_MARK ". Options of the agent: KATYDID_OPTIONS in " MANAGER_OPTIONS_FILE ".\n"
+
+static const char SYSTEMD[] =
+    HEAD "[Unit]\n"
+         "Description=katydid, one schedule on many machines\n"
+         "Documentation=man:katydid(1)\n"
+         "After=network.target remote-fs.target nss-user-lookup.target time-set.target\n"
+         "RequiresMountsFor=@DIR@\n"
+         "# Not before katydid init or join, and not after katydid leave.\n"
+         "ConditionPathExists=@DIR@/runner/pin\n"
+         "ConditionPathExists=!@DIR@/runner/left\n"
+         "StartLimitIntervalSec=0\n"
+         "\n"
+         "[Service]\n"
+         "Type=notify\n"
+         "EnvironmentFile=-" MANAGER_OPTIONS_FILE "\n"
+         "ExecStart=@PROGRAM@ agent --dir @DIR@ $KATYDID_OPTIONS\n"
+         "# A reload goes over to the program that is installed now, and running jobs go on.\n"
+         "ExecReload=@PROGRAM@ restart --dir @DIR@\n"
+         "# A restart waits until no job runs, for five minutes at most. A stop ends them.\n"
+         "RestartKillSignal=SIGUSR1\n"
+         "Restart=on-failure\n"
+         "RestartSec=3\n"
+         "RestartPreventExitStatus=2 3\n"
+         "# The agent limits, freezes and ends its jobs itself.\n"
+         "Delegate=yes\n"
+         "KillMode=process\n"
+         "OOMPolicy=continue\n"
+         "TasksMax=infinity\n"
+         "# Every job would inherit a Protect, Private or Restrict from here, and fail where it worked\n"
+         "# under cron. The process that talks to the network confines itself instead: a user of its\n"
+         "# own, no capabilities, Landlock, a system call filter.\n"
+         "\n"
+         "[Install]\n"
+         "WantedBy=multi-user.target\n";
+
+static const char OPENRC[] =
+    "#!/sbin/openrc-run\n" HEAD "[ -r " MANAGER_OPTIONS_FILE " ] && . " MANAGER_OPTIONS_FILE "\n"
+    "\n"
+    "description=\"katydid, one schedule on many machines\"\n"
+    "supervisor=supervise-daemon\n"
+    "command=@PROGRAM@\n"
+    "command_args=\"agent --dir @DIR@ $KATYDID_OPTIONS\"\n"
+    "error_log=/var/log/katydid.log\n"
+    "respawn_delay=3\n"
+    "respawn_max=0\n"
+    "retry=TERM/20/KILL/5\n"
+    "required_files=@DIR@/runner/pin\n"
+    "extra_started_commands=reload\n"
+    "description_reload=\"Go over to the program that is installed now; running jobs go on\"\n"
+    "\n"
+    "depend() {\n"
+    "\tafter localmount netmount net networking hwclock swclock\n"
+    "}\n"
+    "\n"
+    "start_pre() {\n"
+    "\t[ ! -e @DIR@/runner/left ] || { eerror \"this node has left its fleet\"; return 1; }\n"
+    "}\n"
+    "\n"
+    "reload() {\n"
+    "\t@PROGRAM@ restart --dir @DIR@\n"
+    "}\n";
+
+static const char PROCD[] = "#!/bin/sh /etc/rc.common\n" HEAD "USE_PROCD=1\n"
+                            "START=95\n"
+                            "STOP=10\n"
+                            "\n"
+                            "start_service() {\n"
+                            "\t[ -e @DIR@/runner/pin ] && [ ! -e @DIR@/runner/left ] || return 0\n"
+                            "\t[ -r " MANAGER_OPTIONS_FILE " ] && . " MANAGER_OPTIONS_FILE "\n"
+                            "\tprocd_open_instance\n"
+                            "\tprocd_set_param command @PROGRAM@ agent --dir @DIR@ $KATYDID_OPTIONS\n"
+                            "\tprocd_set_param respawn 3600 3 0\n"
+                            "\tprocd_set_param term_timeout 20\n"
+                            "\tprocd_set_param stderr 1\n"
+                            "\tprocd_close_instance\n"
+                            "}\n"
+                            "\n"
+                            "# Goes over to the program that is installed now; running jobs go on.\n"
+                            "reload_service() {\n"
+                            "\t@PROGRAM@ restart --dir @DIR@\n"
+                            "}\n";
+
+static const struct manager MANAGERS[] = {
+    {
+        .name = "systemd",
+        .sign = "/run/systemd/system",
+        .file = "/etc/systemd/system/katydid.service",
+        .mode = 0644,
+        .text = SYSTEMD,
+        .program = "/usr/local/bin/katydid",
+        .enable = "systemctl enable katydid.service",
+        .start = "systemctl start katydid.service",
+        .is_active = "systemctl is-active katydid.service",
+        .disable = "systemctl disable katydid.service",
+        .stop = "systemctl stop katydid.service",
+        .notice = "[ ! -d /run/systemd/system ] || systemctl daemon-reload",
+        .log = "journalctl -u katydid",
+    },
+    {
+        .name = "openrc",
+        .sign = "/run/openrc/softlevel",
+        .file = "/etc/init.d/katydid",
+        .mode = 0755,
+        .text = OPENRC,
+        .program = "/usr/local/bin/katydid",
+        .enable = "rc-update add katydid default",
+        .start = "rc-service katydid start",
+        .is_active = "rc-service katydid status",
+        .disable = "[ ! -L /etc/runlevels/default/katydid ] || rc-update del katydid default",
+        .stop = "rc-service katydid stop",
+        .notice = "true",
+        .log = "tail /var/log/katydid.log",
+    },
+    {
+        .name = "procd",
+        .sign = "/lib/functions/procd.sh",
+        .file = "/etc/init.d/katydid",
+        .mode = 0755,
+        .text = PROCD,
+        .program = "/usr/bin/katydid",
+        .enable = "/etc/init.d/katydid enable",
+        .start = "/etc/init.d/katydid start",
+        .is_active = "/etc/init.d/katydid running",
+        .disable = "/etc/init.d/katydid disable",
+        .stop = "/etc/init.d/katydid stop; true",
+        .notice = "true",
+        .log = "logread -e katydid",
+    },
+};
+
+const struct manager *manager_find(const char *name)
+{
+    for (size_t i = 0; i < COUNT_OF(MANAGERS); i++)
+        if (strcmp(MANAGERS[i].name, name) == 0)
+            return &MANAGERS[i];
+    return NULL;
+}
+
+const struct manager *manager_find_running(void)
+{
+    for (size_t i = 0; i < COUNT_OF(MANAGERS); i++)
+        if (access(MANAGERS[i].sign, F_OK) == 0)
+            return &MANAGERS[i];
+    return NULL;
+}
+
+bool manager_is_plain_path(const char *path)
+{
+    static const char PLAIN[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._+-";
+    return path[0] == '/' && path[strspn(path, PLAIN)] == '\0';
+}
+
+static bool replace(const char **text, const char *word, const char *by, struct buffer *out)
+{
+    if (strncmp(*text, word, strlen(word)) != 0)
+        return false;
+    buffer_add_text(out, by);
+    *text += strlen(word);
+    return true;
+}
+
+void manager_write(const struct manager *manager, const char *program, const char *directory,
+                   struct buffer *out)
+{
+    for (const char *text = manager->text; *text;)
+        if (!replace(&text, "@PROGRAM@", program, out) && !replace(&text, "@DIR@", directory, out))
+            buffer_add_u8(out, (uint8_t)*text++);
+}

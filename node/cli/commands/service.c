@@ -1,0 +1,481 @@
+// `service`: the agent starts with the machine. Each step looks at what is there, so `install` may be typed
+// again at any time: after one that failed halfway, or by a newer program, which is an upgrade.
+#include "node/cli/commands/service.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/cli/agent/client.h"
+#include "node/cli/agent/manager.h"
+#include "node/cli/agent/place.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/document.h"
+#include "node/cli/output/print.h"
+#include "node/io/clock.h"
+#include "node/io/file.h"
+#include "node/io/runner/disk/agent_dir.h"
+
+#define PACKAGED_PROGRAM "/usr/bin/katydid"
+#define COMPLETION       "/usr/local/share/bash-completion/completions/katydid"
+
+enum {
+    START_WAIT_MS = 30000,
+    SAID_SIZE_MAX = 4096,
+};
+
+// As shadow, BusyBox and OpenWrt have it.
+static const char MAKE_USER[] =
+    "if command -v useradd >/dev/null; then"
+    " grep -q ^katydid: /etc/group || groupadd --system katydid;"
+    " useradd --system --gid katydid --no-create-home --home-dir /nonexistent --shell /bin/false katydid;"
+    " elif command -v adduser >/dev/null; then"
+    " addgroup -S katydid; adduser -S -D -H -h /nonexistent -s /bin/false -G katydid katydid;"
+    " else . /lib/functions.sh && user_add katydid '' \"$(group_add_next katydid)\"; fi";
+
+struct service {
+    const struct command_line *line;
+    const struct manager *manager;
+    char directory[PATH_MAX];
+    char program[PATH_MAX]; // that the manager starts
+    bool is_quiet;
+    bool runs;
+};
+
+PRINTF_LIKE(2, 3) static void say(const struct service *service, const char *format, ...)
+{
+    char text[2 * PATH_MAX];
+    FORMAT_TEXT(text, format);
+    if (!service->is_quiet)
+        print_line("%s", text);
+}
+
+// ---- other programs ----
+
+// True when it went well. `said` gets what it wrote, as one line. Root may have come by su, without sbin.
+static bool try_shell(const char *command, struct buffer *said)
+{
+    char *whole = print_new("PATH=\"$PATH:/usr/sbin:/usr/bin:/sbin:/bin\"; { %s; } </dev/null 2>&1", command);
+    FILE *output = popen(whole, "re");
+    free(whole);
+    for (int letter; output && (letter = fgetc(output)) != EOF;)
+        if (said->size < SAID_SIZE_MAX)
+            buffer_add_u8(said, letter == '\n' ? ' ' : (uint8_t)letter);
+    while (said->size && said->data[said->size - 1] == ' ')
+        said->size--;
+    buffer_add_u8(said, 0);
+    return output && pclose(output) == 0;
+}
+
+static bool holds(const char *command)
+{
+    struct buffer said = {0};
+    bool is_true = try_shell(command, &said);
+    buffer_deinit(&said);
+    return is_true;
+}
+
+static int run_shell(const char *command, const char *failure)
+{
+    struct buffer said = {0};
+    int status =
+        try_shell(command, &said) ? COMMAND_DONE : print_failure("%s: %s", failure, (const char *)said.data);
+    buffer_deinit(&said);
+    return status;
+}
+
+// ---- files ----
+
+static bool has_content(const char *path, struct bytes content)
+{
+    struct buffer there = {0};
+    bool has = file_load(path, content.size, &there) == 0 && bytes_equal(buffer_view(&there), content);
+    buffer_deinit(&there);
+    return has;
+}
+
+// False where there is no such file.
+static bool lacks(const char *path, const char *words)
+{
+    struct buffer text = {0};
+    bool is = file_load(path, SAID_SIZE_MAX, &text) == 0 &&
+              (!text.size || !memmem(text.data, text.size, words, strlen(words)));
+    buffer_deinit(&text);
+    return is;
+}
+
+// Whole or not at all, and never into the file of a program that runs.
+static int put_file(const char *path, struct bytes content, mode_t mode)
+{
+    char *fresh = print_new("%s.new", path);
+    int error = -file_make_above(path, 0755);
+    FILE *file = error ? NULL : fopen(fresh, "we");
+    if (!error && (!file || fwrite(content.data, 1, content.size, file) != content.size ||
+                   fflush(file) != 0 || fchmod(fileno(file), mode) != 0 || fsync(fileno(file)) != 0))
+        error = errno;
+    if (file)
+        fclose(file);
+    if (!error && rename(fresh, path) != 0)
+        error = errno;
+    if (error)
+        unlink(fresh);
+    free(fresh);
+    return error ? print_failure("%s cannot be written: %s", path, strerror(error)) : COMMAND_DONE;
+}
+
+// ---- what is there ----
+
+static int find_directory(struct service *service)
+{
+    char here[PATH_MAX] = "", *given = place_dir(service->line);
+    bool is_relative = given[0] != '/' && getcwd(here, sizeof here);
+    char *whole = print_new("%s%s%s", here, is_relative ? "/" : "", given);
+    snprintf(service->directory, sizeof service->directory, "%s", whole);
+    free(given);
+    free(whole);
+    if (!manager_is_plain_path(service->directory))
+        return print_failure("%s cannot stand in the file of a service: choose a --dir of letters, digits "
+                             "and / . _ + -",
+                             service->directory);
+    return COMMAND_DONE;
+}
+
+static int find_manager(struct service *service, const char *name)
+{
+    service->manager = name ? manager_find(name) : manager_find_running();
+    if (!service->manager && name)
+        return print_usage("no service manager is called %s; there are systemd, openrc and procd", name);
+    if (!service->manager)
+        return print_failure("none of systemd, OpenRC and procd runs here: have `katydid agent` started by "
+                             "what starts programs on this machine; in a container it is the command");
+    return COMMAND_DONE;
+}
+
+// Root will run it at each boot: so it stays only where programs are kept, and nobody else can replace it.
+static void find_program(struct service *service)
+{
+    static const char *const KEPT[] = {PACKAGED_PROGRAM, "/usr/sbin/katydid", "/usr/local/sbin/katydid"};
+    char own[PATH_MAX] = "";
+    const char *program = service->manager->program;
+    (void)!readlink("/proc/self/exe", own, sizeof own - 1);
+    for (size_t i = 0; i < COUNT_OF(KEPT); i++)
+        if (strcmp(own, KEPT[i]) == 0)
+            program = KEPT[i];
+    snprintf(service->program, sizeof service->program, "%s", program);
+}
+
+static int open_service(const struct command_line *line, const char *manager, struct service *ret_service)
+{
+    *ret_service = (struct service){.line = line, .is_quiet = command_line_has(line, "json")};
+    int status = find_manager(ret_service, manager);
+    if (status == COMMAND_DONE)
+        status = find_directory(ret_service);
+    if (status != COMMAND_DONE)
+        return status;
+    if (geteuid() != 0)
+        return print_failure("only root makes and removes services: type it again with sudo in front");
+    if (lacks(ret_service->manager->file, MANAGER_MARK))
+        return print_failure("%s was not made by katydid and is left as it is: move it away first",
+                             ret_service->manager->file);
+    umask(022);
+    find_program(ret_service);
+    return COMMAND_DONE;
+}
+
+static bool is_managed(const struct service *service)
+{
+    return access(service->manager->sign, F_OK) == 0;
+}
+
+static bool has_node(const struct service *service)
+{
+    char *pin = print_new("%s/runner/pin", service->directory);
+    char *left = print_new("%s/runner/left", service->directory);
+    bool has = access(pin, F_OK) == 0 && access(left, F_OK) != 0;
+    free(pin);
+    free(left);
+    return has;
+}
+
+static bool has_agent(const struct service *service)
+{
+    struct client client;
+    bool has = client_open_quietly(service->directory, &client);
+    client_close(&client);
+    return has;
+}
+
+static bool has_packaged_unit(const struct service *service)
+{
+    return service->manager == manager_find("systemd") &&
+           (access("/usr/lib/systemd/system/katydid.service", F_OK) == 0 ||
+            access("/lib/systemd/system/katydid.service", F_OK) == 0);
+}
+
+// ---- install ----
+
+// A machine has one service, and it is not taken from the node that has it.
+static int check_same_node(const struct service *service)
+{
+    char *words = print_new("--dir %s ", service->directory);
+    bool is_other = lacks(service->manager->file, words);
+    free(words);
+    if (is_other)
+        return print_failure("%s is for another node than that of %s: `katydid service remove` first",
+                             service->manager->file, service->directory);
+    return COMMAND_DONE;
+}
+
+static int check_not_by_hand(const struct service *service)
+{
+    if (has_agent(service) && !(is_managed(service) && holds(service->manager->is_active)))
+        return print_failure("an agent that was started by hand runs at %s: end it first, with "
+                             "kill $(cat %s/lock)",
+                             service->directory, service->directory);
+    return COMMAND_DONE;
+}
+
+static int make_user(const struct service *service)
+{
+    if (getpwnam(AGENT_DIR_NETWORK_USER))
+        return COMMAND_DONE;
+    int status = run_shell(MAKE_USER, "the system user katydid cannot be made");
+    if (status == COMMAND_DONE)
+        say(service, "made the system user katydid");
+    return status;
+}
+
+// Of a node that is older than the user. Not while its agent runs.
+static int hand_over_net(const struct service *service)
+{
+    struct agent_dir dir;
+    int outcome = agent_dir_open(&dir, service->directory), status = COMMAND_DONE;
+    if (outcome == 0)
+        outcome = agent_dir_give_net(&dir);
+    if (outcome == AGENT_DIR_REFUSED)
+        status = print_failure("%s", dir.why);
+    agent_dir_close(&dir);
+    return status;
+}
+
+static int put_program(const struct service *service)
+{
+    struct buffer own = {0};
+    int error = file_load("/proc/self/exe", SIZE_MAX - 1, &own);
+    int status = error ? print_failure("this program cannot be read: %s", strerror(-error)) : COMMAND_DONE;
+    if (!error && !has_content(service->program, buffer_view(&own))) {
+        status = put_file(service->program, buffer_view(&own), 0755);
+        if (status == COMMAND_DONE)
+            say(service, "copied this program to %s", service->program);
+    }
+    buffer_deinit(&own);
+    return status;
+}
+
+// A convenience: nothing fails for want of it.
+static void put_completion(const struct service *service)
+{
+    if (access("/usr/share/bash-completion/bash_completion", F_OK) != 0 ||
+        access("/usr/share/bash-completion/completions/katydid", F_OK) == 0 ||
+        file_make_above(COMPLETION, 0755) != 0)
+        return;
+    char *command = print_new("%s completion bash > " COMPLETION, service->program);
+    (void)holds(command);
+    free(command);
+}
+
+static int put_unit(const struct service *service)
+{
+    const struct manager *manager = service->manager;
+    if (has_packaged_unit(service) && strcmp(service->program, PACKAGED_PROGRAM) == 0 &&
+        strcmp(service->directory, PLACE_SYSTEM_DIR) == 0 && access(manager->file, F_OK) != 0)
+        return COMMAND_DONE;
+    struct buffer text = {0};
+    manager_write(manager, service->program, service->directory, &text);
+    int status = put_file(manager->file, buffer_view(&text), manager->mode);
+    buffer_deinit(&text);
+    return status == COMMAND_DONE ? run_shell(manager->notice, "the service manager does not read it")
+                                  : status;
+}
+
+// Only systemd waits by itself.
+static bool await_agent(const struct service *service)
+{
+    const struct control_request request = {.kind = CONTROL_STATUS, .local = true};
+    for (uint64_t until_ms = clock_now_ms() + START_WAIT_MS; clock_now_ms() < until_ms; poll(NULL, 0, 100)) {
+        struct client client;
+        struct control_reply reply;
+        bool answers = client_open_quietly(service->directory, &client) &&
+                       client_find(&client, &request, CONTROL_REPLY_STATUS, &reply);
+        client_close(&client);
+        if (answers)
+            return true;
+    }
+    return false;
+}
+
+static int go_over(const struct service *service)
+{
+    struct buffer said = {0};
+    char *command = print_new("%s restart --dir %s", service->program, service->directory);
+    bool is_done = try_shell(command, &said);
+    if (is_done)
+        say(service, "%s", (const char *)said.data);
+    else
+        print_failure("installed, but the agent is the one of before; %s", (const char *)said.data);
+    free(command);
+    buffer_deinit(&said);
+    return is_done ? COMMAND_DONE : COMMAND_FAILED;
+}
+
+static int start(struct service *service)
+{
+    if (!has_node(service) || !is_managed(service))
+        return COMMAND_DONE;
+    service->runs = true;
+    if (has_agent(service))
+        return go_over(service);
+    (void)holds(service->manager->stop); // it may count as started, though its agent has ended
+    if (holds(service->manager->start) && await_agent(service))
+        return COMMAND_DONE;
+    return print_failure("the service is installed, but its agent does not start; `%s` says why",
+                         service->manager->log);
+}
+
+static int install(struct service *service)
+{
+    int status = check_same_node(service);
+    if (status == COMMAND_DONE)
+        status = check_not_by_hand(service);
+    if (status == COMMAND_DONE)
+        status = make_user(service);
+    if (status == COMMAND_DONE && has_node(service))
+        status = hand_over_net(service);
+    if (status == COMMAND_DONE)
+        status = put_program(service);
+    if (status == COMMAND_DONE)
+        status = put_unit(service);
+    if (status == COMMAND_DONE)
+        status = run_shell(service->manager->enable, "the service cannot be enabled");
+    if (status == COMMAND_DONE)
+        status = start(service);
+    if (status != COMMAND_DONE)
+        return status;
+    put_completion(service);
+    if (service->runs)
+        say(service, "the service katydid runs, and starts with the machine; its log: %s",
+            service->manager->log);
+    else if (has_node(service))
+        say(service, "the service katydid starts with the machine");
+    else
+        say(service, "the service katydid waits for a node: katydid init --service, or join - --service");
+    return COMMAND_DONE;
+}
+
+int service_prepare(const struct command_line *line)
+{
+    struct service service;
+    if (!command_line_has(line, "service"))
+        return COMMAND_DONE;
+    int status = open_service(line, NULL, &service);
+    if (status == COMMAND_DONE)
+        status = check_same_node(&service);
+    return status == COMMAND_DONE ? make_user(&service) : status;
+}
+
+int service_finish(const struct command_line *line)
+{
+    struct service service;
+    if (!command_line_has(line, "service"))
+        return COMMAND_DONE;
+    int status = open_service(line, NULL, &service);
+    if (status == COMMAND_DONE)
+        status = install(&service);
+    if (status != COMMAND_DONE)
+        print_notice("the node is made; once that is mended, type: katydid service install");
+    return status;
+}
+
+char *service_advice(const struct command_line *line, const char *directory)
+{
+    if (command_line_has(line, "service"))
+        return NULL;
+    bool has_dir = command_line_has(line, "dir");
+    return print_new("katydid %s%s%s",
+                     geteuid() == 0 && !has_dir && manager_find_running() ? "service install" : "agent",
+                     has_dir ? " --dir " : "", has_dir ? directory : "");
+}
+
+// ---- remove, show ----
+
+static int remove_service(struct service *service)
+{
+    const struct manager *manager = service->manager;
+    if (access(manager->file, F_OK) != 0 && !has_packaged_unit(service))
+        return print_status(COMMAND_NOT_FOUND, "there is no service katydid here; nothing was changed");
+    int status = run_shell(manager->disable, "the service cannot be disabled");
+    if (status == COMMAND_DONE && is_managed(service))
+        status = run_shell(manager->stop, "the service cannot be stopped");
+    if (status == COMMAND_DONE && unlink(manager->file) != 0 && errno != ENOENT)
+        status = print_failure("%s cannot be removed: %s", manager->file, strerror(errno));
+    if (status == COMMAND_DONE)
+        status = run_shell(manager->notice, "the service manager does not forget it");
+    if (status != COMMAND_DONE)
+        return status;
+    unlink(COMPLETION);
+    say(service, "the service katydid is stopped and removed; the program and the user katydid stay");
+    if (has_node(service))
+        say(service, "so does the node in %s: its fleet sees it as away until `katydid expel`",
+            service->directory);
+    return COMMAND_DONE;
+}
+
+static int show(const struct command_line *line, const char *manager)
+{
+    struct service service = {.line = line, .directory = PLACE_SYSTEM_DIR};
+    struct buffer text = {0};
+    int status = find_manager(&service, manager);
+    if (status == COMMAND_DONE && service.manager == manager_find("procd"))
+        strcpy(service.directory, PLACE_OPENWRT_DIR);
+    if (status == COMMAND_DONE && command_line_has(line, "dir"))
+        status = find_directory(&service);
+    if (status != COMMAND_DONE)
+        return status;
+    manager_write(service.manager, PACKAGED_PROGRAM, service.directory, &text);
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:s, s:o}", "manager", service.manager->name, "text",
+                                 document_bytes(buffer_view(&text))));
+    else
+        print_lines(buffer_view(&text));
+    buffer_deinit(&text);
+    return COMMAND_DONE;
+}
+
+int commands_service(const struct command_line *line)
+{
+    const char *action = command_line_argument(line, 0), *manager = command_line_argument(line, 1);
+    struct service service;
+    if (strcmp(action, "show") == 0)
+        return show(line, manager);
+    bool installs = strcmp(action, "install") == 0;
+    if (!installs && strcmp(action, "remove") != 0)
+        return print_usage(
+            "service %s: there are install, remove and show; `katydid restart` starts the agent "
+            "anew, and the service manager stops it",
+            action);
+    int status = open_service(line, manager, &service);
+    if (status == COMMAND_DONE)
+        status = installs ? install(&service) : remove_service(&service);
+    if (status == COMMAND_DONE && service.is_quiet)
+        document_print(json_pack("{s:s, s:b, s:b, s:s, s:s}", "manager", service.manager->name, "installed",
+                                 installs, "runs", service.runs, "program", service.program, "dir",
+                                 service.directory));
+    return status;
+}
