@@ -58,6 +58,7 @@ extern const char *const definition_member_changes[DEFINITION_MEMBER_CHANGE_COUN
 const char *definition_file_change_text(enum definition_file_change change);
 
 #define DEFINITION_TIME_LIMIT_MS_DEFAULT (24LL * 3600 * 1000)
+#define DEFINITION_TIME_LIMIT_MS_NONE    LIMIT_PERIOD_MS_MAX // ten years: `time_limit: none`
 #define DEFINITION_GRACE_MS_DEFAULT      10000LL
 #define DEFINITION_KEEP_MS_DEFAULT       (30LL * 24 * 3600 * 1000)
 #define DEFINITION_KEEP_RUNS_DEFAULT     100

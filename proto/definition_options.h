@@ -13,7 +13,8 @@
 //            MILLI (0.01 and more, held in thousandths), LIST (a text for proto/number_list.h)
 //   most     of a span, size, count or level, or in a list; of a word the last enumerator
 //   place    where it is printed: FIRST, WHEN, WHO, HOW
-//   words    in the order in which they are offered; the one for 0 is the default, and not printed
+//   words    in the order in which they are offered; the one for 0 is the default, and not printed.
+//            A span may have one word, which stands for its most
 #ifndef PROTO_DEFINITION_OPTIONS_H
 #define PROTO_DEFINITION_OPTIONS_H
 
@@ -30,6 +31,8 @@ enum definition_busy {
 enum definition_on_lost { DEFINITION_ON_LOST_RERUN, DEFINITION_ON_LOST_REPORT };
 enum definition_retry_on { DEFINITION_RETRY_ON_ANY, DEFINITION_RETRY_ON_OTHER };
 enum definition_ionice { DEFINITION_IONICE_NORMAL, DEFINITION_IONICE_LOW, DEFINITION_IONICE_IDLE };
+enum definition_background { DEFINITION_BACKGROUND_KILL, DEFINITION_BACKGROUND_KEEP };
+enum definition_privileges { DEFINITION_PRIVILEGES_FIXED, DEFINITION_PRIVILEGES_GAIN };
 enum definition_preemptible {
     DEFINITION_PREEMPTIBLE_DEFAULT, // as the discipline of the queue has it
     DEFINITION_PREEMPTIBLE_YES,
@@ -88,8 +91,14 @@ enum definition_preemptible {
     OPTION("rolling-wait", "DUR", false, "with --rolling: from the end of a batch to the next")              \
     OPTION("max-failures", "N%", false,                                                                      \
            "with --rolling: it stops when more nodes fail, until resume (default 0%)")                       \
-    FIELD(36, SPAN, time_limit_ms, LIMIT_PERIOD_MS_MAX, "time_limit", HOW, "time-limit", "DUR",              \
-          "end it after this long (default 24h)", NO_WORDS)                                                  \
+    FIELD(36, SPAN, time_limit_ms, LIMIT_PERIOD_MS_MAX, "time_limit", HOW, "time-limit", "DUR|none",         \
+          "end it after this long (default 24h)", {"none", 0})                                               \
+    FIELD(120, WORD, background, DEFINITION_BACKGROUND_KEEP, "background", HOW, "background", "kill|keep",   \
+          "what becomes of processes it leaves behind, like daemons (default kill)",                         \
+          {"kill", DEFINITION_BACKGROUND_KILL}, {"keep", DEFINITION_BACKGROUND_KEEP})                        \
+    FIELD(121, WORD, privileges, DEFINITION_PRIVILEGES_GAIN, "privileges", HOW, "privileges", "fixed|gain",  \
+          "gain: set-user-id programs work, like sudo, mail, ping (default fixed)",                          \
+          {"fixed", DEFINITION_PRIVILEGES_FIXED}, {"gain", DEFINITION_PRIVILEGES_GAIN})                      \
     FIELD(37, SPAN, grace_ms, LIMIT_PERIOD_MS_MAX, "grace", HOW, "grace", "DUR",                             \
           "from the polite signal to the last one (default 10s)", NO_WORDS)                                  \
     FIELD(38, SIZE, output_limit_bytes, 256 * 1024 * 1024, "output_limit", HOW, "output-limit", "SIZE",      \

@@ -28,6 +28,7 @@ USER = ["--user", "root"] if os.geteuid() == 0 else []
 
 DONE, FAILED, USAGE, NO_AGENT, NOT_FOUND, PARTIAL = range(6)
 WARDEN = "katydid-warden"  # the third process of an agent that froze or limited a run
+DRAIN = "katydid-drain"  # reads what the background of a run goes on saying
 
 
 def count(small, full):
@@ -171,7 +172,7 @@ class Node:
         """Its id, or None while it is being restarted."""
         own = os.path.realpath(BINARY)
         for pid in processes.children_of(self.runner):
-            if processes.executable_of(pid) == own and processes.is_running(pid) and processes.name_of(pid) != WARDEN:
+            if processes.executable_of(pid) == own and processes.is_running(pid) and processes.name_of(pid) not in (WARDEN, DRAIN):
                 return pid
         return None
 

@@ -123,7 +123,7 @@ class Crontabs(unittest.TestCase):
         self.assertEqual(kind[0], "job", line)
         start = re.search(rf"\n  \"?{re.escape(name)}\"?:\n", yaml).start() + 1
         end = re.search(r"\n  \S|\n\n|\Z", yaml[start + 4:]).start() + start + 4
-        text = yaml[start:end]
+        text = yaml[:yaml.index("\njobs:")] + yaml[start:end]  # with the defaults
         command, given = without_percent(kind[3])
         self.assertIn(json.dumps(command, ensure_ascii=False) if needs_quotes(command) else command, text, line)
         self.assertEqual("stdin:" in text, bool(given), line)
@@ -131,7 +131,7 @@ class Crontabs(unittest.TestCase):
             self.assertIn(f"user: {kind[2]}", text.replace('"', ""), line)
         if kind[1].lower() == "@reboot":
             self.assertIn("boot: true", text)
-            self.assertIn("time_limit: 3650d", text)  # a server started at boot is not ended after a day
+            self.assertIn("time_limit: none", text)  # a server started at boot is not ended after a day
         else:
             self.assertIn(kind[1].replace("\t", "\\t") if kind[1][0] != "@" else kind[1], text, line)
 

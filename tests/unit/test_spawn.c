@@ -240,7 +240,7 @@ static void a_reason_is_cut_between_characters(void **state)
     }
 }
 
-static void the_folder_is_the_one_asked_for_else_home_else_root(void **state)
+static void the_folder_is_the_one_asked_for_else_home(void **state)
 {
     struct world *world = *state;
     struct account homeless = *world->me;
@@ -248,10 +248,15 @@ static void the_folder_is_the_one_asked_for_else_home_else_root(void **state)
     run(world, argv);
     assert_memory_equal(text_of(&world->output), world->path, strlen(world->path));
     world->request.directory = NULL;
-    strcpy(homeless.home, "/no/such/home");
+    strcpy(homeless.home, "/nonexistent");
     world->request.account = &homeless;
     run(world, argv);
     assert_string_equal(text_of(&world->output), "/\n");
+    strcpy(homeless.home, "/no/such/home");
+    assert_false(start(world, argv));
+    assert_string_equal(
+        world->reason.text,
+        "home: No such file or directory: /no/such/home; make it, or give the job a directory");
     strcpy(homeless.home, "/usr");
     run(world, argv);
     assert_string_equal(text_of(&world->output), "/usr\n");
@@ -471,7 +476,7 @@ int main(void)
         TEST(a_script_without_its_interpreter_is_not_called_missing),
         TEST(a_missing_folder_is_named),
         TEST(a_reason_is_cut_between_characters),
-        TEST(the_folder_is_the_one_asked_for_else_home_else_root),
+        TEST(the_folder_is_the_one_asked_for_else_home),
         TEST(standard_input_is_empty_or_the_given_text),
         TEST(huge_output_passes_through),
         TEST(the_environment_is_exactly_the_one_promised),

@@ -13,8 +13,8 @@
 #include "node/cli/agent/trust.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/crontab_import.h"
+#include "node/cli/job/job_defaults.h"
 #include "node/cli/job/job_set.h"
-#include "node/cli/job/job_yaml.h"
 #include "node/cli/job/run_parts.h"
 #include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
@@ -180,7 +180,10 @@ static void print_result(const struct command_line *line, const struct crontab_i
         print_lines(buffer_view(&import->map));
         putchar('\n');
     } else {
-        job_yaml_print_file(buffer_view(&import->yaml), import->job_count > 0);
+        struct buffer file = {0};
+        job_defaults_print_file(buffer_view(&import->yaml), &file);
+        fwrite(file.data, 1, file.size, stdout);
+        buffer_deinit(&file);
     }
     // Says what was left, so that it is seen even when the file goes straight into `apply -`.
     print_notice("%zu lines: %zu jobs, %zu settings, %zu not carried over%s", import->line_count,

@@ -17,9 +17,6 @@ enum {
     LINE_SHOWN_MAX = 500, // of a line, in bytes
 };
 
-// What starts with the machine is meant to run as long as it does.
-#define BOOT_TIME_LIMIT_MS (3650 * UINT64_C(24) * 3600 * 1000)
-
 void crontab_import_deinit(struct crontab_import *import)
 {
     arena_deinit(&import->arena);
@@ -205,7 +202,7 @@ static void set_trigger(struct crontab_import *import, const struct crontab_impo
     trigger->expression = shorthand ? NULL : item->expression;
     definition->triggers = trigger;
     definition->trigger_count = 1;
-    definition->time_limit_ms = trigger->kind == DEFINITION_BOOT ? BOOT_TIME_LIMIT_MS : 0;
+    definition->time_limit_ms = trigger->kind == DEFINITION_BOOT ? DEFINITION_TIME_LIMIT_MS_NONE : 0;
     if (trigger->kind == DEFINITION_BOOT && !source->node)
         definition->spread = DEFINITION_SPREAD_ALL;
 }

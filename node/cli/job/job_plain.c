@@ -58,6 +58,11 @@ static bool read_duration(struct job_reading *reading, const struct job_plain *p
                           const struct job_file_node *node, uint64_t *ret_ms)
 {
     char most[DURATION_TEXT_SIZE];
+    if (plain->words[0].text && node->kind == JOB_FILE_SCALAR &&
+        strcmp(node->text, plain->words[0].text) == 0) {
+        *ret_ms = plain->most;
+        return true;
+    }
     if (!job_value_duration(&reading->value, node, ret_ms))
         return false;
     duration_print(plain->most, most);
@@ -170,7 +175,10 @@ static void print_one(struct buffer *out, const struct job_plain *plain, const v
     switch (plain->kind) {
     case JOB_PLAIN_SPAN:
         memcpy(&number, in, sizeof number);
-        yaml_writer_duration(out, plain->key, number);
+        if (plain->words[0].text && number == plain->most)
+            yaml_writer_text(out, plain->key, plain->words[0].text);
+        else
+            yaml_writer_duration(out, plain->key, number);
         break;
     case JOB_PLAIN_SIZE:
         memcpy(&number, in, sizeof number);

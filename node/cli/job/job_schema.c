@@ -528,6 +528,17 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
     return is_read;
 }
 
+bool job_schema_may_be_default(const char *key)
+{
+    for (size_t i = 0; i < COUNT_OF(KEYS); i++)
+        if (strcmp(KEYS[i].name, key) == 0)
+            return !KEYS[i].is_own;
+    for (size_t i = 0; i < job_plain_count(); i++)
+        if (strcmp(job_plain_get(i)->key, key) == 0)
+            return job_plain_get(i)->place != JOB_PLAIN_FIRST;
+    return false;
+}
+
 bool job_schema_check_defaults(const struct job_file_node *defaults, struct arena *arena,
                                struct job_file_error *ret_error)
 {

@@ -37,6 +37,7 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
                      struct arena *arena, struct job_schema_job *job,
                      struct job_file_error *ret_error) WARN_UNUSED;
 
+bool job_schema_may_be_default(const char *key);
 // Refuses what cannot stand under `defaults:`.
 bool job_schema_check_defaults(const struct job_file_node *defaults, struct arena *arena,
                                struct job_file_error *ret_error) WARN_UNUSED;

@@ -35,7 +35,8 @@ static void reap_run(struct runner *runner, struct processes_run *run)
 {
     struct processes_end end = {.wall_ms = clock_wall_ms(), .now_ms = clock_now_ms()};
     // While its leader is not reaped the group's number cannot be anybody else's.
-    kill(-run->pid, SIGKILL);
+    if (!processes_is_keeping(run))
+        kill(-run->pid, SIGKILL);
     if (wait4(run->pid, &end.status, 0, &end.usage) != run->pid)
         return;
     if (!processes_close_silent(run))
@@ -90,8 +91,7 @@ static void tell_swept(struct runner *runner, size_t count, uint64_t now_ms)
         return;
     runner->swept_told_ms = now_ms;
     notice_say(EFFECT_INFO,
-               "ended what a run had left behind; let a service manager start what is to live on, as with "
-               "`systemctl restart NAME`");
+               "ended what a run had left behind; for what is to live on, give its job `background: keep`");
 }
 
 void runner_sweep(struct runner *runner, uint64_t now_ms)

@@ -51,6 +51,7 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
                                 .told_ms = now_ms,
                                 .output = -1,
                                 .errors = -1,
+                                .keeps_background = definition->background == DEFINITION_BACKGROUND_KEEP,
                                 .deadline_ms = now_ms + limit_ms,
                                 .grace_ms = definition->grace_ms ? definition->grace_ms
                                                                  : (uint64_t)DEFINITION_GRACE_MS_DEFAULT};

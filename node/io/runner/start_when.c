@@ -22,7 +22,9 @@ static void begin_trial(struct runner *runner, const struct check *check, const 
                                           .environment = environment.entries,
                                           .path = environment_find(&environment, "PATH"),
                                           .account = &check->user,
-                                          .directory = check->definition.directory};
+                                          .directory = check->definition.directory,
+                                          .limits.may_gain =
+                                              check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
     trials_begin(&runner->trials, runner->starters, id, &request);
     environment_deinit(&environment);
 }

@@ -11,6 +11,8 @@ enum subject {
     SUBJECT_USER,
     SUBJECT_NAMESPACE,
     SUBJECT_COMMAND,
+    SUBJECT_PRIVILEGES,
+    SUBJECT_BACKGROUND,
 };
 
 struct policy_line {
@@ -66,7 +68,7 @@ static char *take_rest(char *rest)
 
 static bool read_subject(const char *word, enum subject *ret)
 {
-    static const char *const names[] = {"user", "namespace", "command"};
+    static const char *const names[] = {"user", "namespace", "command", "privileges", "background"};
     for (size_t i = 0; word && i < COUNT_OF(names); i++)
         if (strcmp(word, names[i]) == 0) {
             *ret = (enum subject)i;
@@ -173,7 +175,13 @@ static bool allows(const struct policy *policy, const struct definition *definit
                    struct reason *ret_reason)
 {
     char *command = join_command(definition);
-    const char *const values[] = {definition->user, definition->namespace_name, command}; // by enum subject
+    const char *const values[] = {
+        [SUBJECT_USER] = definition->user,
+        [SUBJECT_NAMESPACE] = definition->namespace_name,
+        [SUBJECT_COMMAND] = command,
+        [SUBJECT_PRIVILEGES] = definition->privileges ? "gain" : "fixed",
+        [SUBJECT_BACKGROUND] = definition->background ? "keep" : "kill",
+    };
     const struct policy_line *line = NULL;
     for (size_t i = 0; i < policy->line_count && !line; i++)
         if (fnmatch(policy->lines[i].pattern, values[policy->lines[i].subject], FNM_NOESCAPE) == 0)

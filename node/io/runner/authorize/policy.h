@@ -6,6 +6,7 @@
 // only narrows: `agent --policy FILE` adds a second one and both must allow. A line that cannot be read,
 // a file that others may write, or a --policy FILE that is not there: nothing starts.
 // The command of a condition is judged as a shell job of its own: both must be allowed.
+// `privileges` and `background` are subjects too, with the words of a job file: `deny privileges gain`.
 #ifndef NODE_IO_RUNNER_AUTHORIZE_POLICY_H
 #define NODE_IO_RUNNER_AUTHORIZE_POLICY_H
 

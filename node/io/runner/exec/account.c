@@ -19,6 +19,11 @@ struct account_question {
     struct account account;
 };
 
+const char *account_start(const struct account *account)
+{
+    return strcmp(account->home, "/nonexistent") == 0 ? "/" : account->home;
+}
+
 // --- the thread that asks ----------------------------------------------------
 
 static bool read_groups(struct account *account)

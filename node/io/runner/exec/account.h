@@ -43,6 +43,10 @@ struct account_cache {
     const char *why; // account_find had none: a sentence part that the name ends
 };
 
+// Where its commands start: its home, even one that is missing, for a command that was written for one folder
+// must not run in another. But / for who is meant to have none, which /nonexistent says by convention.
+const char *account_start(const struct account *account);
+
 void account_cache_deinit(struct account_cache *cache); // safe on a zeroed one
 // NULL: see `why`. An answer is valid until the next call.
 const struct account *account_find(struct account_cache *cache, const char *name, uint64_t now_ms);

@@ -85,8 +85,12 @@ static void weigh(const struct cage *cage, const struct cgroup *cgroup)
 void cage_init(struct cage *cage, struct cage_house *house, const struct definition *definition, uid_t user,
                struct spawn_limits *ret_limits)
 {
-    *ret_limits = (struct spawn_limits){
-        .nice = definition->nice, .ionice = definition->ionice, .cpus = definition->cpus};
+    *ret_limits =
+        (struct spawn_limits){.nice = definition->nice,
+                              .ionice = definition->ionice,
+                              .cpus = definition->cpus,
+                              .may_gain = definition->privileges == DEFINITION_PRIVILEGES_GAIN,
+                              .keeps_background = definition->background == DEFINITION_BACKGROUND_KEEP};
     *cage = (struct cage){.memory_limit_bytes = definition->memory_limit_bytes,
                           .process_limit = definition->process_limit,
                           .nice = definition->nice};
@@ -170,6 +174,12 @@ void cage_kill(struct cage *cage, struct cage_house *house)
         const struct cgroup cgroup = cgroup_get(&house->tree, cage->cgroup);
         cgroup_kill(&cgroup);
     }
+}
+
+void cage_release(const struct cage *cage, const struct cage_house *house)
+{
+    if (cage->cgroup)
+        cgroup_release(&house->tree, cage->cgroup);
 }
 
 void cage_deinit(struct cage *cage, struct cage_house *house)

@@ -43,6 +43,8 @@ void cage_init(struct cage *cage, struct cage_house *house, const struct definit
                struct spawn_limits *ret_limits);
 void cage_deinit(struct cage *cage, struct cage_house *house); // kills what is known to be in it
 
+// What is in it lives on without its limits.
+void cage_release(const struct cage *cage, const struct cage_house *house);
 void cage_freeze(struct cage *cage, struct cage_house *house, const struct descendants_family *family);
 void cage_thaw(struct cage *cage, struct cage_house *house);
 void cage_kill(struct cage *cage, struct cage_house *house); // what is known to be in it

@@ -23,6 +23,7 @@ enum {
     FILE_SIZE_MAX = 4 * 1024 * 1024,
     CLEAR_ROUND_COUNT = 400,
     CLEAR_ROUND_MS = 5,
+    RELEASE_ROUND_COUNT = 8,
 };
 
 static const char *const CONTROLLERS[] = {"memory", "cpu", "pids", "io"};
@@ -274,6 +275,20 @@ uint64_t cgroup_add(struct cgroup_tree *tree)
     if (!tree->own[0] || mkdir(cgroup_get(tree, ++tree->last_number).path, 0755) != 0)
         return 0;
     return tree->last_number;
+}
+
+void cgroup_release(const struct cgroup_tree *tree, uint64_t number)
+{
+    const struct cgroup from = cgroup_get(tree, number),
+                        to = below(tree->own, tree->has_stepped_aside ? ASIDE : ".");
+    bool has_moved = true;
+    for (int round = 0; has_moved && round < RELEASE_ROUND_COUNT; round++) { // they may fork meanwhile
+        char *text = load(from.path, "cgroup.procs"), *rest;
+        has_moved = false;
+        for (const char *word = strtok_r(text, "\n", &rest); word; word = strtok_r(NULL, "\n", &rest))
+            has_moved |= atoi(word) > 1 && cgroup_write(&to, "cgroup.procs", "%s", word);
+        free(text);
+    }
 }
 
 void cgroup_remove(struct cgroup_tree *tree, uint64_t number)

@@ -35,6 +35,7 @@ void cgroup_abandon(const struct cgroup_tree *tree);
 
 // A cgroup is known by its number. 0: none can be made.
 uint64_t cgroup_add(struct cgroup_tree *tree);
+void cgroup_release(const struct cgroup_tree *tree, uint64_t number); // all in it go to where the agent is
 // Kills all in it; it goes as soon as they are gone, at one of the next cgroup_tidy.
 void cgroup_remove(struct cgroup_tree *tree, uint64_t number);
 void cgroup_tidy(struct cgroup_tree *tree);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "node/io/file.h"
+#include "node/io/runner/exec/background.h"
 #include "node/io/runner/exec/environment.h"
 
 enum { ENVIRONMENT_SIZE_MAX = 4 * 1024 * 1024 }; // more than the kernel lets a program start with
@@ -138,7 +139,8 @@ size_t descendants_sweep(const struct descendants_judge *judge, bool any_live)
         if (judge->is_known(judge->context, pids.items[i]))
             continue;
         bool named = find_run(pids.items[i], &run);
-        if (named ? judge->is_live(judge->context, &run) : any_live)
+        if ((named ? judge->is_live(judge->context, &run) : any_live) ||
+            background_is_kept(pids.items[i], named))
             continue;
         // Ours and not reaped: the number cannot belong to anybody else by now.
         killed += kill(pids.items[i], SIGKILL) == 0;

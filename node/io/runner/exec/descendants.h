@@ -23,9 +23,9 @@ struct descendants_judge {
     const void *context;
 };
 
-// Kills every adopted child whose run is over. One that names no run is killed when `any_live` is
-// false: then no run is left it could belong to. Call again after each death until it returns 0; their
-// own children come up then. Returns how many were killed.
+// Kills every adopted child whose run is over, but those of background.h. One that names no run is killed
+// when `any_live` is false: then no run is left it could belong to. Call again after each death until it
+// returns 0; their own children come up then. Returns how many were killed.
 size_t descendants_sweep(const struct descendants_judge *judge, bool any_live);
 
 // Kills every process of the machine whose run is not live. Returns how many there were.

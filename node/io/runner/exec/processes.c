@@ -8,6 +8,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "node/io/runner/exec/background.h"
+
 static const bool ALLOWED[4][4] = {
     // [from][to]
     [PROCESSES_RUNNING] = {[PROCESSES_STOPPING] = true, [PROCESSES_KILLED] = true, [PROCESSES_ENDED] = true},
@@ -21,8 +23,15 @@ static void move(struct processes_run *run, enum processes_state state)
     run->state = state;
 }
 
+bool processes_is_keeping(const struct processes_run *run)
+{
+    return run->keeps_background && run->cause == PROCESSES_BY_ITSELF;
+}
+
 static void close_pipes(struct processes_run *run)
 {
+    if (run->keeps_background)
+        background_drain(run->output, run->errors);
     if (run->output >= 0)
         close(run->output);
     if (run->errors >= 0)
@@ -362,10 +371,14 @@ void processes_end(struct processes *processes, struct processes_run *run, const
 {
     run->frame.kind = FRAME_ENDED;
     run->frame.ended_ms = end->wall_ms;
+    if (processes_is_keeping(run))
+        thaw(processes, run, end->now_ms);
     end_frozen_time(run, end->now_ms);
     processes_account(run, &end->usage);
     judge(run, end->status, &run->frame);
     cage_report(&run->cage, &processes->house, &run->frame);
+    if (processes_is_keeping(run))
+        cage_release(&run->cage, &processes->house);
     cage_deinit(&run->cage, &processes->house);
     move(run, PROCESSES_ENDED);
     remove_live(processes, run);

@@ -65,6 +65,7 @@ struct processes_run {
     struct cage cage;       // owned
     bool has_success_codes; // else 0 is the only one
     struct number_list success_codes;
+    bool keeps_background; // background.h
     // Of processes.c:
     bool is_frozen;        // or will be as soon as it has a process
     uint64_t frozen_at_ms; // monotonic
@@ -93,6 +94,8 @@ size_t processes_count_live(const struct processes *processes, const struct hash
 // A copy of `run` is kept; its descriptors are taken over.
 struct processes_run *processes_add(struct processes *processes, const struct processes_run *run);
 void processes_remove(struct processes *processes, struct processes_run *run); // acknowledged
+// Does what it leaves behind live on? Not of a run that was stopped.
+bool processes_is_keeping(const struct processes_run *run);
 // Closes its pipes if nothing ever came out of them and nobody can write any more.
 bool processes_close_silent(struct processes_run *run);
 // Takes out of its pipes what lies before `until`, of each, as far as it is there.

@@ -16,6 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "node/io/runner/exec/background.h"
 #include "proto/number_list.h"
 
 enum {
@@ -33,6 +34,7 @@ enum stage {
     STAGE_CPUS,
     STAGE_USER,
     STAGE_INPUT,
+    STAGE_HOME,
     STAGE_DIRECTORY,
     STAGE_EXEC,
     STAGE_INTERPRETER, // the program is there; what it names to run it is not
@@ -43,6 +45,7 @@ struct handover {
     const struct spawn_request *request;
     int input, output, errors; // ends for the child; input -1: /dev/null
     int cgroup;                // its cgroup.procs; -1: none
+    const char *home;
     cpu_set_t cpus;
     pid_t parent;
     bool is_root;
@@ -86,7 +89,7 @@ IN_CHILD static bool switch_user(struct handover *handover)
     // After the switch, which would clear it.
     if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != handover->parent)
         return fail(handover, STAGE_SETUP);
-    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
+    if (!handover->request->limits.may_gain && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
         return fail(handover, STAGE_SETUP);
     return true;
 }
@@ -125,7 +128,8 @@ IN_CHILD static bool set_own_limits(struct handover *handover)
     int nice = (int)limits->nice, io = limits->ionice == DEFINITION_IONICE_IDLE ? IO_IDLE : IO_LOW;
     if (limits->cpus && sched_setaffinity(0, sizeof handover->cpus, &handover->cpus) != 0)
         return fail(handover, STAGE_CPUS);
-    if (!lower_limit(RLIMIT_DATA, limits->data_bytes) || !lower_limit(RLIMIT_NPROC, limits->task_count) ||
+    if (!lower_limit(RLIMIT_LOCKS, limits->keeps_background ? BACKGROUND_MARK : 0) ||
+        !lower_limit(RLIMIT_DATA, limits->data_bytes) || !lower_limit(RLIMIT_NPROC, limits->task_count) ||
         (limits->ionice && syscall(SYS_ioprio_set, IO_OF_PROCESS, 0, io) != 0) ||
         (nice && getpriority(PRIO_PROCESS, 0) < nice && setpriority(PRIO_PROCESS, 0, nice) != 0))
         return fail(handover, STAGE_SETUP);
@@ -159,10 +163,9 @@ IN_CHILD static bool enter_directory(struct handover *handover)
 {
     const char *directory = handover->request->directory;
     handover->stage = STAGE_DIRECTORY;
-    bool home = false;
-    if (!directory || directory[0] != '/')
-        home = chdir(handover->request->account->home) == 0 || chdir("/") == 0;
-    if (directory ? chdir(directory) != 0 : !home)
+    if ((!directory || directory[0] != '/') && chdir(handover->home) != 0)
+        return fail(handover, STAGE_HOME);
+    if (directory && chdir(directory) != 0)
         return fail(handover, STAGE_DIRECTORY);
     return true;
 }
@@ -277,6 +280,9 @@ static void explain(const struct handover *handover, struct reason *ret_reason)
         else
             reason_set(ret_reason, "exec: %s: %s", error, command);
         break;
+    case STAGE_HOME:
+        reason_set(ret_reason, "home: %s: %s; make it, or give the job a directory", error, handover->home);
+        break;
     case STAGE_DIRECTORY:
         reason_set(ret_reason, "directory: %s: %s", error, directory);
         break;
@@ -369,6 +375,7 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
     struct handover handover = {.request = request,
                                 .input = -1,
                                 .cgroup = -1,
+                                .home = account_start(request->account),
                                 .output = pipes->output[1],
                                 .errors = pipes->errors[1],
                                 .parent = getpid(),

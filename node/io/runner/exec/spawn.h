@@ -12,7 +12,7 @@
 // may be a stranger's file system, threads that may wait do it (starters.h).
 //
 // The command leads its own session and process group, dies with the runner (PDEATHSIG), gains no
-// rights by setuid programs, dumps no core and has the usual 1,024 descriptors (soft).
+// rights by setuid programs unless its job says so, dumps no core and has the usual 1,024 descriptors (soft).
 #ifndef NODE_IO_RUNNER_EXEC_SPAWN_H
 #define NODE_IO_RUNNER_EXEC_SPAWN_H
 
@@ -27,7 +27,9 @@ struct spawn_limits {     // zeroes: none
     uint64_t task_count;  // RLIMIT_NPROC
     uint32_t nice;        // at least
     enum definition_ionice ionice;
-    const char *cpus; // for proto/number_list.h; those of them that this machine has
+    bool may_gain;         // privileges: no no_new_privs
+    bool keeps_background; // background.h
+    const char *cpus;      // for proto/number_list.h; those of them that this machine has
 };
 
 struct spawn_request {
@@ -35,9 +37,8 @@ struct spawn_request {
     char *const *environment;      // ends with NULL
     const char *path;              // folders divided by ':'
     const struct account *account; // switched to when we are root; must be ourselves otherwise
-    const char
-        *directory; // NULL: the account's home, or / when it cannot be entered; a relative one starts there
-    struct bytes standard_input; // no data: /dev/null
+    const char *directory;         // NULL: the account's home; a relative one starts there
+    struct bytes standard_input;   // no data: /dev/null
     struct spawn_limits limits;
 };
 
