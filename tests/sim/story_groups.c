@@ -173,7 +173,7 @@ static void shards_ask_where_they_are_handed_to(void **state)
     struct scene scene = begin();
     story_define(scene.a, &(struct sim_job){.name = "shards",
                                             .at_ms = sim_wall_ms(scene.sim) + 3000,
-                                            .parts = {PARTS_SHARDS, 6},
+                                            .parts = {.kind = PARTS_SHARDS, .count = 6},
                                             .group = {"backups", 2, ""},
                                             .work = {"for=30000"}});
     sim_run(scene.sim, MINUTES(2));

@@ -54,8 +54,8 @@ static size_t starts_on(const struct sim *sim, size_t node)
 static void shards_go_evenly_to_the_nodes_and_the_whole_is_ok_when_all_are(void **state)
 {
     (void)state;
-    struct sim *sim =
-        begin(3, (struct sim_job){.parts = {PARTS_SHARDS, 6}, .work = {"for=5000", "spread=20000"}});
+    struct sim *sim = begin(3, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 6},
+                                                .work = {"for=5000", "spread=20000"}});
     story_until(sim, "2026-09-22 10:01:01");
     for (size_t i = 0; i < 3; i++)
         assert_int_equal(starts_on(sim, i), 2);
@@ -71,7 +71,8 @@ static void the_shard_of_a_dead_node_goes_elsewhere_whoever_that_is(void **state
 {
     (void)state;
     for (size_t i = 0; i < 4; i++) {
-        struct sim *sim = begin(4, (struct sim_job){.parts = {PARTS_SHARDS, 4}, .work = {"for=30000"}});
+        struct sim *sim =
+            begin(4, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 4}, .work = {"for=30000"}});
         story_until(sim, "2026-09-22 10:01:05");
         sim_node_power_cut(sim->nodes[i]);
         story_until(sim, "2026-09-22 10:03:00");
@@ -84,9 +85,10 @@ static void the_shard_of_a_dead_node_goes_elsewhere_whoever_that_is(void **state
 static void shards_are_retried_and_their_whole_is_not(void **state)
 {
     (void)state;
-    struct sim *sim = begin(
-        2, (struct sim_job){
-               .parts = {PARTS_SHARDS, 3}, .retry_times = 1, .retry_delay_ms = 4000, .work = {"exit=1"}});
+    struct sim *sim = begin(2, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 3},
+                                                .retry_times = 1,
+                                                .retry_delay_ms = 4000,
+                                                .work = {"exit=1"}});
     story_until(sim, "2026-09-22 10:01:03");
     assert_whole(sim, LEDGER_OPEN, NULL);
     story_until(sim, "2026-09-22 10:03:00");
@@ -101,10 +103,11 @@ static void what_comes_after_shards_runs_once_when_all_have_ended(void **state)
     static const char *const upstream[] = {"main/work"};
     static const struct definition_trigger after = {
         .kind = DEFINITION_AFTER, .jobs = upstream, .job_count = 1};
-    struct sim *sim =
-        begin(4, (struct sim_job){.parts = {PARTS_SHARDS, 4}, .work = {"for=1000", "spread=9000"}});
-    story_define(sim->nodes[0],
-                 &(struct sim_job){.name = "next", .waits = &after, .parts = {PARTS_NODES, 4}});
+    struct sim *sim = begin(4, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 4},
+                                                .work = {"for=1000", "spread=9000"}});
+    story_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "next", .waits = &after, .parts = {.kind = PARTS_NODES, .count = 4}});
     story_until(sim, "2026-09-22 10:02:00");
     assert_int_equal(story_starts(sim, "next"), 4);
     for (size_t i = 0; i < 4; i++)
@@ -115,8 +118,9 @@ static void what_comes_after_shards_runs_once_when_all_have_ended(void **state)
 static void while_parts_go_on_the_job_is_busy(void **state)
 {
     (void)state;
-    struct sim *sim =
-        begin(3, (struct sim_job){.every_ms = MINUTES(1), .parts = {PARTS_NODES, 2}, .work = {"for=90000"}});
+    struct sim *sim = begin(3, (struct sim_job){.every_ms = MINUTES(1),
+                                                .parts = {.kind = PARTS_NODES, .count = 2},
+                                                .work = {"for=90000"}});
     story_until(sim, "2026-09-22 10:04:50");
     assert_int_equal(story_starts(sim, "work"), 4);
     assert_int_equal(story_count(sim->nodes[0], "work", LEDGER_SKIPPED), 2);
@@ -126,7 +130,8 @@ static void while_parts_go_on_the_job_is_busy(void **state)
 static void n_nodes_are_so_many_or_it_says_that_they_were_not(void **state)
 {
     (void)state;
-    struct sim *sim = begin(3, (struct sim_job){.every_ms = MINUTES(1), .parts = {PARTS_NODES, 3}});
+    struct sim *sim =
+        begin(3, (struct sim_job){.every_ms = MINUTES(1), .parts = {.kind = PARTS_NODES, .count = 3}});
     story_until(sim, "2026-09-22 10:01:10");
     assert_whole(sim, LEDGER_OK, "3 of 3 nodes ok");
     sim_node_power_cut(sim->nodes[2]);
@@ -140,7 +145,8 @@ static void n_nodes_are_so_many_or_it_says_that_they_were_not(void **state)
 static void a_cancel_ends_all_parts(void **state)
 {
     (void)state;
-    struct sim *sim = begin(3, (struct sim_job){.parts = {PARTS_SHARDS, 5}, .work = {"for=600000"}});
+    struct sim *sim =
+        begin(3, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 5}, .work = {"for=600000"}});
     story_until(sim, "2026-09-22 10:01:10");
     story_cancel(sim->nodes[0], "work");
     sim_run(sim, SECONDS(10));
@@ -152,8 +158,9 @@ static void a_cancel_ends_all_parts(void **state)
 static void a_retry_that_a_new_schedule_has_done_away_with_holds_up_no_whole(void **state)
 {
     (void)state;
-    struct sim *sim = begin(
-        2, (struct sim_job){.parts = {PARTS_SHARDS, 2}, .retry_times = 1, .work = {"for=20000", "exit=1"}});
+    struct sim *sim = begin(2, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 2},
+                                                .retry_times = 1,
+                                                .work = {"for=20000", "exit=1"}});
     story_until(sim, "2026-09-22 10:01:05");
     struct sim_job later = sim_jobs_find(sim, "work")->job;
     later.at_ms += (int64_t)HOURS(1);
@@ -167,7 +174,7 @@ static void a_retry_that_a_new_schedule_has_done_away_with_holds_up_no_whole(voi
 static void a_node_whose_disk_was_put_back_runs_its_part(void **state)
 {
     (void)state;
-    struct sim *sim = begin(2, (struct sim_job){.parts = {PARTS_NODES, 2}});
+    struct sim *sim = begin(2, (struct sim_job){.parts = {.kind = PARTS_NODES, .count = 2}});
     struct sim_node *node = story_other(sim, story_owner(sim, "work"));
     sim_node_power_cut(node);
     sim_disk_save(&node->disk);

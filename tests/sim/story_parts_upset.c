@@ -115,7 +115,7 @@ static void shards_that_have_begun_stay_as_many_as_they_were(void **state)
     (void)state;
     for (int is_ordered = 0; is_ordered < 2; is_ordered++) {
         struct sim *sim = begin(3, (struct sim_job){.every_ms = is_ordered ? HOURS(24) : 0,
-                                                    .parts = {PARTS_SHARDS, 2},
+                                                    .parts = {.kind = PARTS_SHARDS, .count = 2},
                                                     .work = {"for=20000"}});
         story_until(sim, "2026-09-22 10:01:00");
         if (is_ordered)
@@ -166,7 +166,7 @@ static void the_most_shards_run_once_each_though_their_owner_starts_anew(void **
     sim_run(sim, SECONDS(15));
     story_define(sim->nodes[0], &(struct sim_job){.name = "work",
                                                   .at_ms = story_time("2026-09-22 10:01:00"),
-                                                  .parts = {PARTS_SHARDS, PARTS_COUNT_MAX},
+                                                  .parts = {.kind = PARTS_SHARDS, .count = PARTS_COUNT_MAX},
                                                   .work = {"for=10000", "spread=10000"}});
     story_until(sim, "2026-09-22 10:01:25");
     sim_node_kill_network(story_owner(sim, "work"));
@@ -187,8 +187,9 @@ static void emit(struct sim *sim)
 static void shards_do_not_count_as_events(void **state)
 {
     (void)state;
-    struct sim *sim =
-        begin(3, (struct sim_job){.waits = &ON_DEPLOY, .parts = {PARTS_SHARDS, 64}, .work = {"for=20000"}});
+    struct sim *sim = begin(3, (struct sim_job){.waits = &ON_DEPLOY,
+                                                .parts = {.kind = PARTS_SHARDS, .count = 64},
+                                                .work = {"for=20000"}});
     emit(sim);
     sim_run(sim, SECONDS(5));
     emit(sim);
@@ -212,8 +213,8 @@ static void a_rollout_outlasts_the_order_that_began_it(void **state)
 static void parts_start_once_though_another_has_judged_their_whole(void **state)
 {
     (void)state;
-    struct sim *sim =
-        begin(3, (struct sim_job){.parts = {PARTS_SHARDS, 3}, .work = {"for=5000", "spread=20000"}});
+    struct sim *sim = begin(3, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 3},
+                                                .work = {"for=5000", "spread=20000"}});
     struct sim_node *owner = story_owner(sim, "work"), *other = story_other(sim, owner);
     story_until(sim, "2026-09-22 10:01:02");
     const struct ledger_verdict verdict = {
