@@ -77,12 +77,34 @@ static void nobody_is_made_to_sign_the_end_of_what_is_to_come(void **state)
     story_end(world.sim);
 }
 
+// Seed 1340001051: there a copy of the executor had called the first attempt lost.
+static void no_attempt_starts_where_the_one_before_still_runs(void **state)
+{
+    (void)state;
+    const struct world world = begin();
+    story_define(world.sim->nodes[0], &(struct sim_job){.name = "work",
+                                                        .every_ms = MINUTES(1),
+                                                        .busy = DEFINITION_BUSY_ALLOW,
+                                                        .work = {"for=40000"}});
+    sim_run(world.sim, SECONDS(3));
+    struct ledger_claim claim = claim_of(world.keeper, world.victim, story_time("2026-09-22 10:02:00"));
+    const struct occurrence_id id = occurrence_id_of(&claim.occurrence);
+    for (; claim.attempt <= 2; claim.attempt++) {
+        claim.run = run_id_of(&id, &claim.executor, claim.executor_generation, claim.attempt);
+        sim_liar_tell(world.keeper, world.victim, MESSAGE_TELL_START, &claim);
+        sim_run(world.sim, SECONDS(3));
+        assert_int_equal(world.victim->core->runs.count, 1);
+    }
+    story_end(world.sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_is_not_in_line_for_a_job_makes_nobody_run_it),
         cmocka_unit_test(a_claim_with_the_run_of_another_executor_teaches_nothing),
         cmocka_unit_test(nobody_is_made_to_sign_the_end_of_what_is_to_come),
+        cmocka_unit_test(no_attempt_starts_where_the_one_before_still_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -157,10 +157,16 @@ static size_t count_unstarted(const struct job *job, const struct node_id *self)
     return count;
 }
 
-// Each tell that is gone by ends in a result that this node signs, keeps and answers for.
-static bool has_to_wait(const struct self *self, const struct job *job, const struct ledger_claim *claim)
+// Each tell that is gone by ends in a result that this node signs, keeps and answers for. And an attempt
+// that was called lost, by a copy of this node or by a liar, may still be running here.
+static bool has_to_wait(const struct takeovers *takeovers, const struct job *job,
+                        const struct ledger_claim *claim)
 {
-    return (clock_is_sure(self) && claim->occurrence.due_ms > clock_horizon_ms(self)) ||
+    const struct self *self = takeovers->self;
+    const struct known_key key = known_key_of(&claim->occurrence, claim->occurrence.due_ms);
+    const struct known_due *due = known_find(&job->known, &key);
+    return (due && takeover_is_running_here(takeovers, due)) ||
+           (clock_is_sure(self) && claim->occurrence.due_ms > clock_horizon_ms(self)) ||
            count_unstarted(job, &self->id) >= EXECUTOR_UNSTARTED_COUNT_MAX;
 }
 
@@ -176,7 +182,7 @@ static void told(struct takeovers *takeovers, struct job *job, const struct mess
     } else if (!is_current || claim->executor_generation != takeovers->self->spoken) {
         if (tell->is_overdue || ledger_epoch_compare(&claim->epoch, &job->tenure.promised) < 0)
             answer(takeovers, tell, MESSAGE_TELL_REFUSED);
-    } else if (has_to_wait(takeovers->self, job, claim)) {
+    } else if (has_to_wait(takeovers, job, claim)) {
         return;
     } else if (is_cancel) {
         give_back(
