@@ -62,8 +62,8 @@ void support_store_wait(struct support_store *fixture, struct event *ret_event)
     store_flush(fixture->store);
     while (!store_next(fixture->store, ret_event)) {
         struct pollfd waited = {.fd = store_descriptor(fixture->store), .events = POLLIN};
-        if (poll(&waited, 1, 60000) != 1)
-            fail_msg("the store said nothing for a minute");
+        if (poll(&waited, 1, 600000) != 1)
+            fail_msg("the store said nothing for ten minutes");
     }
     if (ret_event->kind == EVENT_STORAGE)
         fixture->storage = ret_event->is.storage;

@@ -66,8 +66,9 @@ static void an_order_for_others_or_another_life_is_left_to_them(void **state)
     for_other.target_count = 1;
     for_life.life = 3;
     for_life.random[0] = 2;
-    give(&for_other);
     give(&for_life);
+    job->is_each = true; // else its owner hands the run over
+    give(&for_other);
     job->tenure.role = TENURE_NOT_MINE;
     const struct order order = order_of(ORDER_RUN);
     give(&order);
