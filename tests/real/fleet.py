@@ -276,7 +276,7 @@ class Fleet:
 
     def faults(self):
         """What sanitizers and assertions said in the logs."""
-        marks = ("AddressSanitizer", "runtime error:", "Assertion `", "SUMMARY: ")
+        marks = ("AddressSanitizer", "runtime error:", "Assertion `", "Assertion failed: ", "SUMMARY: ")
         return [f"{node.name}: {line}" for node in self.nodes.values()
                 for line in node.log_text().splitlines() if any(mark in line for mark in marks)]
 

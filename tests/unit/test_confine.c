@@ -212,7 +212,7 @@ static int deed_fchmod(struct world *world)
 
 static int deed_fchown(struct world *world)
 {
-    return outcome(fchown(world->directory, 1, 1));
+    return outcome(fchown(world->directory, geteuid(), getegid())); // which needs no capability
 }
 
 static int deed_kill_parent(struct world *world)
@@ -223,6 +223,16 @@ static int deed_kill_parent(struct world *world)
 static int deed_tgkill_parent(struct world *world)
 {
     return outcome(syscall(SYS_tgkill, world->parent, world->parent, 0));
+}
+
+static int deed_tkill_parent(struct world *world)
+{
+    return outcome(syscall(SYS_tkill, world->parent, 0));
+}
+
+static int deed_have_parent_signalled(struct world *world)
+{
+    return outcome(fcntl(world->directory, F_SETOWN, world->parent));
 }
 
 static int deed_limit_parent(struct world *world)
@@ -253,6 +263,8 @@ static void what_libraries_may_try_is_refused(void **state)
     answers(world, deed_fchown, EPERM);
     answers(world, deed_kill_parent, EPERM);
     answers(world, deed_tgkill_parent, EPERM);
+    answers(world, deed_tkill_parent, EPERM);
+    answers(world, deed_have_parent_signalled, EPERM);
     answers(world, deed_limit_parent, EPERM);
     answers(world, deed_type_into_terminal, EPERM);
     answers(world, deed_executable_memory, EPERM);

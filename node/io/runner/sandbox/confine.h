@@ -25,8 +25,8 @@ struct confine_report {
 
 // `net_directory` is DIR/net. Cannot be undone. Must run while the process has one thread.
 void confine_self(int net_directory, struct confine_report *ret_report);
-// Its system call filter alone; confine_filter.c. For x86_64 and aarch64; -ENOSYS elsewhere. Needs
-// no_new_privs. 0 or -errno.
+// Its system call filter alone; confine_filter.c. For x86_64, aarch64, arm and riscv64; -ENOSYS
+// elsewhere. Needs no_new_privs. 0 or -errno.
 int confine_filter_install(void) WARN_UNUSED;
 
 #endif

@@ -1,6 +1,7 @@
 // confine_filter.c - the system call filter of confine.h.
 #include "node/io/runner/sandbox/confine.h"
 
+#include <asm/unistd.h> // the kernel's names: C libraries rename calls where time had 32 bits
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/audit.h>
@@ -11,23 +12,26 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #if defined(__x86_64__)
 #define NATIVE_AUDIT_ARCH AUDIT_ARCH_X86_64
-#elif defined(__aarch64__)
+#elif defined(__AARCH64EL__)
 #define NATIVE_AUDIT_ARCH AUDIT_ARCH_AARCH64
+#elif defined(__ARMEL__) && defined(__ARM_EABI__)
+#define NATIVE_AUDIT_ARCH AUDIT_ARCH_ARM
+#elif defined(__riscv) && defined(__LP64__)
+#define NATIVE_AUDIT_ARCH AUDIT_ARCH_RISCV64
 #endif
 
 #ifdef NATIVE_AUDIT_ARCH
 
 // Newer than the headers we build with; the numbers are the same everywhere.
-#ifndef SYS_fchmodat2
-#define SYS_fchmodat2 452
+#ifndef __NR_fchmodat2
+#define __NR_fchmodat2 452
 #endif
-#ifndef SYS_process_mrelease
-#define SYS_process_mrelease 448
+#ifndef __NR_process_mrelease
+#define __NR_process_mrelease 448
 #endif
 
 // A row: when the call has this number and its argument passes the test, the answer is `action`;
@@ -56,105 +60,117 @@ struct rule {
 
 static const struct rule RULES[] = {
     // Another program, another process.
-    {SYS_execve, END, ALWAYS, 0, 0},
-    {SYS_execveat, END, ALWAYS, 0, 0},
-    {SYS_clone, END, LACKS_BIT, 0, CLONE_THREAD},
-    {SYS_clone3, ENOSYS_, ALWAYS, 0, 0},
-#ifdef SYS_fork
-    {SYS_fork, END, ALWAYS, 0, 0},
-    {SYS_vfork, END, ALWAYS, 0, 0},
+    {__NR_execve, END, ALWAYS, 0, 0},
+    {__NR_execveat, END, ALWAYS, 0, 0},
+    {__NR_clone, END, LACKS_BIT, 0, CLONE_THREAD},
+    {__NR_clone3, ENOSYS_, ALWAYS, 0, 0},
+#ifdef __NR_fork
+    {__NR_fork, END, ALWAYS, 0, 0},
+    {__NR_vfork, END, ALWAYS, 0, 0},
 #endif
     // Into other processes.
-    {SYS_ptrace, END, ALWAYS, 0, 0},
-    {SYS_process_vm_readv, END, ALWAYS, 0, 0},
-    {SYS_process_vm_writev, END, ALWAYS, 0, 0},
-    {SYS_process_madvise, END, ALWAYS, 0, 0},
-    {SYS_process_mrelease, END, ALWAYS, 0, 0},
-    {SYS_pidfd_open, END, ALWAYS, 0, 0},
-    {SYS_pidfd_getfd, END, ALWAYS, 0, 0},
-    {SYS_pidfd_send_signal, END, ALWAYS, 0, 0},
-    {SYS_kcmp, END, ALWAYS, 0, 0},
-    {SYS_kill, EPERM_, ALWAYS, 0, 0},
-    {SYS_tkill, EPERM_, ALWAYS, 0, 0},
-    {SYS_rt_sigqueueinfo, EPERM_, ALWAYS, 0, 0},
-    {SYS_rt_tgsigqueueinfo, EPERM_, ALWAYS, 0, 0},
-    {SYS_prlimit64, EPERM_, OTHER_THAN, 0, 0},
-    {SYS_fcntl, EPERM_, EQUAL, 1, F_SETOWN},
-    {SYS_fcntl, EPERM_, EQUAL, 1, F_SETOWN_EX},
-    {SYS_fcntl, EPERM_, EQUAL, 1, F_SETSIG},
+    {__NR_ptrace, END, ALWAYS, 0, 0},
+    {__NR_process_vm_readv, END, ALWAYS, 0, 0},
+    {__NR_process_vm_writev, END, ALWAYS, 0, 0},
+    {__NR_process_madvise, END, ALWAYS, 0, 0},
+    {__NR_process_mrelease, END, ALWAYS, 0, 0},
+    {__NR_pidfd_open, END, ALWAYS, 0, 0},
+    {__NR_pidfd_getfd, END, ALWAYS, 0, 0},
+    {__NR_pidfd_send_signal, END, ALWAYS, 0, 0},
+    {__NR_kcmp, END, ALWAYS, 0, 0},
+    {__NR_kill, EPERM_, ALWAYS, 0, 0},
+    {__NR_rt_sigqueueinfo, EPERM_, ALWAYS, 0, 0},
+    {__NR_rt_tgsigqueueinfo, EPERM_, ALWAYS, 0, 0},
+    {__NR_prlimit64, EPERM_, OTHER_THAN, 0, 0},
+    {__NR_fcntl, EPERM_, EQUAL, 1, F_SETOWN},
+    {__NR_fcntl, EPERM_, EQUAL, 1, F_SETOWN_EX},
+    {__NR_fcntl, EPERM_, EQUAL, 1, F_SETSIG},
     // Sockets: IP, and netlink to list addresses. The control socket was handed over listening.
-    {SYS_socket, PASS, EQUAL, 0, AF_INET},
-    {SYS_socket, PASS, EQUAL, 0, AF_INET6},
-    {SYS_socket, PASS, EQUAL, 0, AF_NETLINK},
-    {SYS_socket, END, ALWAYS, 0, 0},
-    {SYS_socketpair, END, ALWAYS, 0, 0},
+    {__NR_socket, PASS, EQUAL, 0, AF_INET},
+    {__NR_socket, PASS, EQUAL, 0, AF_INET6},
+    {__NR_socket, PASS, EQUAL, 0, AF_NETLINK},
+    {__NR_socket, END, ALWAYS, 0, 0},
+    {__NR_socketpair, END, ALWAYS, 0, 0},
     // Ways around this filter, and much kernel for little use.
-    {SYS_io_uring_setup, ENOSYS_, ALWAYS, 0, 0}, // libuv asks from 1.45 on
-    {SYS_io_uring_enter, END, ALWAYS, 0, 0},
-    {SYS_io_uring_register, END, ALWAYS, 0, 0},
-    {SYS_bpf, END, ALWAYS, 0, 0},
-    {SYS_perf_event_open, END, ALWAYS, 0, 0},
-    {SYS_userfaultfd, END, ALWAYS, 0, 0},
-    {SYS_add_key, END, ALWAYS, 0, 0},
-    {SYS_request_key, END, ALWAYS, 0, 0},
-    {SYS_keyctl, END, ALWAYS, 0, 0},
+    {__NR_io_uring_setup, ENOSYS_, ALWAYS, 0, 0}, // libuv asks from 1.45 on
+    {__NR_io_uring_enter, END, ALWAYS, 0, 0},
+    {__NR_io_uring_register, END, ALWAYS, 0, 0},
+    {__NR_bpf, END, ALWAYS, 0, 0},
+    {__NR_perf_event_open, END, ALWAYS, 0, 0},
+    {__NR_userfaultfd, END, ALWAYS, 0, 0},
+    {__NR_add_key, END, ALWAYS, 0, 0},
+    {__NR_request_key, END, ALWAYS, 0, 0},
+    {__NR_keyctl, END, ALWAYS, 0, 0},
     // The machine.
-    {SYS_unshare, END, ALWAYS, 0, 0},
-    {SYS_setns, END, ALWAYS, 0, 0},
-    {SYS_mount, END, ALWAYS, 0, 0},
-    {SYS_umount2, END, ALWAYS, 0, 0},
-    {SYS_open_tree, END, ALWAYS, 0, 0},
-    {SYS_move_mount, END, ALWAYS, 0, 0},
-    {SYS_fsopen, END, ALWAYS, 0, 0},
-    {SYS_fsconfig, END, ALWAYS, 0, 0},
-    {SYS_fsmount, END, ALWAYS, 0, 0},
-    {SYS_fspick, END, ALWAYS, 0, 0},
-    {SYS_mount_setattr, END, ALWAYS, 0, 0},
-    {SYS_pivot_root, END, ALWAYS, 0, 0},
-    {SYS_chroot, END, ALWAYS, 0, 0},
-    {SYS_init_module, END, ALWAYS, 0, 0},
-    {SYS_finit_module, END, ALWAYS, 0, 0},
-    {SYS_delete_module, END, ALWAYS, 0, 0},
-    {SYS_kexec_load, END, ALWAYS, 0, 0},
-    {SYS_reboot, END, ALWAYS, 0, 0},
-    {SYS_swapon, END, ALWAYS, 0, 0},
-    {SYS_swapoff, END, ALWAYS, 0, 0},
-    {SYS_acct, END, ALWAYS, 0, 0},
-    {SYS_settimeofday, END, ALWAYS, 0, 0},
-    {SYS_clock_settime, END, ALWAYS, 0, 0},
-    {SYS_open_by_handle_at, END, ALWAYS, 0, 0},
-#ifdef SYS_ioperm
-    {SYS_ioperm, END, ALWAYS, 0, 0},
-    {SYS_iopl, END, ALWAYS, 0, 0},
-    {SYS_modify_ldt, END, ALWAYS, 0, 0},
+    {__NR_unshare, END, ALWAYS, 0, 0},
+    {__NR_setns, END, ALWAYS, 0, 0},
+    {__NR_mount, END, ALWAYS, 0, 0},
+    {__NR_umount2, END, ALWAYS, 0, 0},
+    {__NR_open_tree, END, ALWAYS, 0, 0},
+    {__NR_move_mount, END, ALWAYS, 0, 0},
+    {__NR_fsopen, END, ALWAYS, 0, 0},
+    {__NR_fsconfig, END, ALWAYS, 0, 0},
+    {__NR_fsmount, END, ALWAYS, 0, 0},
+    {__NR_fspick, END, ALWAYS, 0, 0},
+    {__NR_mount_setattr, END, ALWAYS, 0, 0},
+    {__NR_pivot_root, END, ALWAYS, 0, 0},
+    {__NR_chroot, END, ALWAYS, 0, 0},
+    {__NR_init_module, END, ALWAYS, 0, 0},
+    {__NR_finit_module, END, ALWAYS, 0, 0},
+    {__NR_delete_module, END, ALWAYS, 0, 0},
+    {__NR_kexec_load, END, ALWAYS, 0, 0},
+    {__NR_reboot, END, ALWAYS, 0, 0},
+    {__NR_swapon, END, ALWAYS, 0, 0},
+    {__NR_swapoff, END, ALWAYS, 0, 0},
+    {__NR_acct, END, ALWAYS, 0, 0},
+    {__NR_settimeofday, END, ALWAYS, 0, 0},
+    {__NR_clock_settime, END, ALWAYS, 0, 0},
+    {__NR_open_by_handle_at, END, ALWAYS, 0, 0},
+#ifdef __NR_ioperm
+    {__NR_ioperm, END, ALWAYS, 0, 0},
+    {__NR_iopl, END, ALWAYS, 0, 0},
+    {__NR_modify_ldt, END, ALWAYS, 0, 0},
 #endif
-    {SYS_personality, EPERM_, ALWAYS, 0, 0},
+    {__NR_personality, EPERM_, ALWAYS, 0, 0},
 // What libraries may try.
-#ifdef SYS_chmod
-    {SYS_chmod, EPERM_, ALWAYS, 0, 0},
-    {SYS_chown, EPERM_, ALWAYS, 0, 0},
-    {SYS_lchown, EPERM_, ALWAYS, 0, 0},
-    {SYS_mknod, EPERM_, ALWAYS, 0, 0},
+#ifdef __NR_chmod
+    {__NR_chmod, EPERM_, ALWAYS, 0, 0},
+    {__NR_chown, EPERM_, ALWAYS, 0, 0},
+    {__NR_lchown, EPERM_, ALWAYS, 0, 0},
+    {__NR_mknod, EPERM_, ALWAYS, 0, 0},
 #endif
-    {SYS_fchmod, EPERM_, ALWAYS, 0, 0},
-    {SYS_fchmodat, EPERM_, ALWAYS, 0, 0},
-    {SYS_fchmodat2, EPERM_, ALWAYS, 0, 0},
-    {SYS_fchown, EPERM_, ALWAYS, 0, 0},
-    {SYS_fchownat, EPERM_, ALWAYS, 0, 0},
-    {SYS_mknodat, EPERM_, ALWAYS, 0, 0},
-    {SYS_setxattr, EPERM_, ALWAYS, 0, 0},
-    {SYS_lsetxattr, EPERM_, ALWAYS, 0, 0},
-    {SYS_fsetxattr, EPERM_, ALWAYS, 0, 0},
-    {SYS_ioctl, EPERM_, EQUAL, 1, TIOCSTI},
-    {SYS_ioctl, EPERM_, EQUAL, 1, TIOCLINUX},
-    {SYS_mmap, EPERM_, HAS_BIT, 2, PROT_EXEC},
-    {SYS_mprotect, EPERM_, HAS_BIT, 2, PROT_EXEC},
-    {SYS_pkey_mprotect, EPERM_, HAS_BIT, 2, PROT_EXEC},
+    {__NR_fchmod, EPERM_, ALWAYS, 0, 0},
+    {__NR_fchmodat, EPERM_, ALWAYS, 0, 0},
+    {__NR_fchmodat2, EPERM_, ALWAYS, 0, 0},
+    {__NR_fchown, EPERM_, ALWAYS, 0, 0},
+    {__NR_fchownat, EPERM_, ALWAYS, 0, 0},
+    {__NR_mknodat, EPERM_, ALWAYS, 0, 0},
+    {__NR_setxattr, EPERM_, ALWAYS, 0, 0},
+    {__NR_lsetxattr, EPERM_, ALWAYS, 0, 0},
+    {__NR_fsetxattr, EPERM_, ALWAYS, 0, 0},
+    {__NR_ioctl, EPERM_, EQUAL, 1, TIOCSTI},
+    {__NR_ioctl, EPERM_, EQUAL, 1, TIOCLINUX},
+#ifdef __NR_mmap
+    {__NR_mmap, EPERM_, HAS_BIT, 2, PROT_EXEC},
+#endif
+    {__NR_mprotect, EPERM_, HAS_BIT, 2, PROT_EXEC},
+    {__NR_pkey_mprotect, EPERM_, HAS_BIT, 2, PROT_EXEC},
+// With 32 bits, several of the above have a second call for wider numbers.
+#ifdef __NR_mmap2
+    {__NR_mmap2, EPERM_, HAS_BIT, 2, PROT_EXEC},
+    {__NR_fcntl64, EPERM_, EQUAL, 1, F_SETOWN},
+    {__NR_fcntl64, EPERM_, EQUAL, 1, F_SETOWN_EX},
+    {__NR_fcntl64, EPERM_, EQUAL, 1, F_SETSIG},
+    {__NR_chown32, EPERM_, ALWAYS, 0, 0},
+    {__NR_lchown32, EPERM_, ALWAYS, 0, 0},
+    {__NR_fchown32, EPERM_, ALWAYS, 0, 0},
+    {__NR_clock_settime64, END, ALWAYS, 0, 0},
+#endif
 };
 
 enum {
     X32_BIT = 0x40000000, // calls of the x32 ABI are other calls with the same numbers
-    INSTRUCTION_COUNT_MAX = 8 + COUNT_OF(RULES) * 6 + 4,
+    INSTRUCTION_COUNT_MAX = 8 + (COUNT_OF(RULES) + 2) * 5,
 };
 
 struct program {
@@ -205,7 +221,8 @@ int confine_filter_install(void)
     for (size_t i = 0; i < COUNT_OF(RULES); i++)
         add_rule(&program, &RULES[i]);
     // A signal to one's own threads is how abort() works; to anybody else's it is not.
-    add_rule(&program, &(struct rule){SYS_tgkill, EPERM_, OTHER_THAN, 0, (uint32_t)getpid()});
+    add_rule(&program, &(struct rule){__NR_tgkill, EPERM_, OTHER_THAN, 0, (uint32_t)getpid()});
+    add_rule(&program, &(struct rule){__NR_tkill, EPERM_, OTHER_THAN, 0, (uint32_t)getpid()}); // musl's way
     add(&program, BPF_RET | BPF_K, PASS, 0, 0);
     struct sock_fprog filter = {.len = program.size, .filter = program.code};
     return prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter, 0, 0) == 0 ? 0 : -errno;
