@@ -1,6 +1,7 @@
 #include "node/cli/agent/place.h"
 
 #include <pwd.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -45,8 +46,10 @@ char *place_keys(const struct command_line *line, const struct fleet_id *fleet)
 
 const char *place_login(void)
 {
+    static char number[16];
     const struct passwd *user = getpwuid(geteuid());
-    return user ? user->pw_name : "";
+    snprintf(number, sizeof number, "%lu", (unsigned long)geteuid());
+    return user ? user->pw_name : geteuid() == 0 ? "root" : number;
 }
 
 const char *place_user(void)

@@ -13,7 +13,7 @@ char *place_dir(const struct command_line *line);
 // --keys, else $KATYDID_KEYS, else ~/.config/katydid/<first 16 hexadecimal digits of the fleet id>. free()
 // it.
 char *place_keys(const struct command_line *line, const struct fleet_id *fleet);
-// The login somebody types under: of the process's user. "" when the system does not know it.
+// The login somebody types under: of the process's user. Its number when the system does not know it.
 const char *place_login(void);
 
 // Whose rights a job gets when nobody says so: the caller's login; under sudo, who called it. NULL for root

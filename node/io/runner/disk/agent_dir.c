@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/capability.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 #include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -131,11 +133,21 @@ static bool others_can_reach(const char *path)
     return true;
 }
 
+// Root in a container may have been left without that.
+static bool can_become_others(void)
+{
+    const uint32_t needed = 1u << CAP_CHOWN | 1u << CAP_SETGID | 1u << CAP_SETUID;
+    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+    struct __user_cap_data_struct data[2] = {{0}};
+    return geteuid() == 0 &&
+           (syscall(SYS_capget, &header, data) != 0 || (data[0].effective & needed) == needed);
+}
+
 static void choose_network_user(struct agent_dir *dir)
 {
     struct passwd entry, *found = NULL;
     char memory[4096];
-    if (geteuid() != 0 || !others_can_reach(dir->path))
+    if (!can_become_others() || !others_can_reach(dir->path))
         return;
     if (getpwnam_r(AGENT_DIR_NETWORK_USER, &entry, memory, sizeof memory, &found) == 0 && found &&
         found->pw_uid != 0) {

@@ -1,5 +1,6 @@
 #include "node/io/runner/exec/account.h"
 
+#include <errno.h>
 #include <grp.h>
 #include <pthread.h>
 #include <pwd.h>
@@ -7,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "node/io/clock.h"
 
@@ -42,12 +44,30 @@ static bool read_groups(struct account *account)
     return true;
 }
 
+static bool read_nameless_self(struct account *account)
+{
+    struct passwd entry, *found = NULL;
+    char memory[4096], own[NAME_ROOM] = "root";
+    if (geteuid() != 0)
+        snprintf(own, sizeof own, "%lu", (unsigned long)geteuid());
+    if (strcmp(account->name, own) != 0)
+        return false;
+    int error = getpwuid_r(geteuid(), &entry, memory, sizeof memory, &found);
+    if (found || (error && error != ENOENT))
+        return false;
+    strcpy(account->home, "/");
+    account->user = geteuid();
+    account->group = getegid();
+    return true;
+}
+
 static bool read_account(struct account *account)
 {
     struct passwd entry, *found = NULL;
     char memory[16 * 1024];
-    if (getpwnam_r(account->name, &entry, memory, sizeof memory, &found) != 0 || !found ||
-        strlen(found->pw_dir) >= sizeof account->home)
+    if (getpwnam_r(account->name, &entry, memory, sizeof memory, &found) != 0 || !found)
+        return read_nameless_self(account);
+    if (strlen(found->pw_dir) >= sizeof account->home)
         return false;
     strcpy(account->home, found->pw_dir[0] ? found->pw_dir : "/");
     account->user = found->pw_uid;

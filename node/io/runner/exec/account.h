@@ -5,6 +5,9 @@
 // answer waits ACCOUNT_PATIENCE_MS at most: jobs of other users start on time. Until it comes the last answer
 // counts, however old it is.
 //
+// In a container the agent's own user may have no name. It is then known by its number, or as root; no other
+// number names anybody, so that a policy has one name to look for.
+//
 // Answers are remembered for ACCOUNT_AGE_MS, which keeps 1,000 starts a second from reading
 // /etc/passwd 1,000 times.
 #ifndef NODE_IO_RUNNER_EXEC_ACCOUNT_H

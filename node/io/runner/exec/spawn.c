@@ -79,12 +79,19 @@ IN_CHILD static bool enter_cgroup(struct handover *handover)
            fail(handover, STAGE_CGROUP);
 }
 
+// Root without capabilities cannot say what its groups are, and is root all the same.
+IN_CHILD static bool set_groups(const struct account *account)
+{
+    return syscall(SET_GROUPS, account->group_count, account->groups) == 0 ||
+           (errno == EPERM && account->user == 0);
+}
+
 IN_CHILD static bool switch_user(struct handover *handover)
 {
     const struct account *account = handover->request->account;
-    if (handover->is_root && (syscall(SET_GROUPS, account->group_count, account->groups) != 0 ||
-                              syscall(SET_GROUP, account->group, account->group, account->group) != 0 ||
-                              syscall(SET_USER, account->user, account->user, account->user) != 0))
+    if (handover->is_root &&
+        (!set_groups(account) || syscall(SET_GROUP, account->group, account->group, account->group) != 0 ||
+         syscall(SET_USER, account->user, account->user, account->user) != 0))
         return fail(handover, STAGE_USER);
     // After the switch, which would clear it.
     if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != handover->parent)
