@@ -59,6 +59,8 @@ add_executable(katydid node/main.c)
 target_compile_definitions(katydid PRIVATE _GNU_SOURCE)
 target_link_libraries(katydid PRIVATE cli io)
 
+include(install)
+
 add_subdirectory(tests/bench)
 if(KATYDID_TESTS)
     enable_testing()

@@ -90,7 +90,8 @@ static void print_zsh(void)
     }
     printf("    esac\n"
            "}\n"
-           "compdef _katydid katydid\n");
+           "# From a folder of $fpath this file is itself the first completion.\n"
+           "if [[ $funcstack[1] == _katydid ]]; then _katydid \"$@\"; else compdef _katydid katydid; fi\n");
 }
 
 static void print_fish_option(const char *condition, const struct command_option *option)

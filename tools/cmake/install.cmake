@@ -1,0 +1,35 @@
+# install.cmake - `cmake --install`: the program, and what it says of itself: completion, man pages, the unit.
+# A cross build runs it through CMAKE_CROSSCOMPILING_EMULATOR.
+include(GNUInstallDirs)
+
+add_executable(manual tools/packaging/manual.c)
+target_compile_definitions(manual PRIVATE _GNU_SOURCE KATYDID_VERSION="${PROJECT_VERSION}")
+target_link_libraries(manual PRIVATE cli io)
+
+set(made "${CMAKE_BINARY_DIR}/documents")
+set(program ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:katydid>)
+string(TIMESTAMP day "%Y-%m-%d" UTC) # SOURCE_DATE_EPOCH, where that is set
+add_custom_command(OUTPUT "${made}/unit" DEPENDS katydid manual VERBATIM
+    COMMAND ${CMAKE_COMMAND} -E rm -rf "${made}"
+    COMMAND ${CMAKE_COMMAND} -E make_directory "${made}/man1"
+    COMMAND manual "${made}/man1" ${day}
+    COMMAND ${program} completion bash > "${made}/bash"
+    COMMAND ${program} completion zsh > "${made}/zsh"
+    COMMAND ${program} completion fish > "${made}/fish"
+    COMMAND ${program} service show systemd > "${made}/unit")
+add_custom_target(documents ALL DEPENDS "${made}/unit")
+
+set(KATYDID_ZSH_DIR "${CMAKE_INSTALL_DATADIR}/zsh/site-functions" CACHE STRING "where zsh looks for completions")
+install(TARGETS katydid)
+install(DIRECTORY "${made}/man1" TYPE MAN)
+install(FILES "${made}/bash" DESTINATION "${CMAKE_INSTALL_DATADIR}/bash-completion/completions" RENAME katydid)
+install(FILES "${made}/zsh" DESTINATION "${KATYDID_ZSH_DIR}" RENAME _katydid)
+install(FILES "${made}/fish" DESTINATION "${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d" RENAME katydid.fish)
+install(FILES README.md SECURITY.md TYPE DOC)
+# The unit names the program by its whole path, which is known no sooner than `--prefix` is.
+install(CODE "
+    file(READ [[${made}/unit]] unit)
+    cmake_path(APPEND CMAKE_INSTALL_PREFIX [[${CMAKE_INSTALL_BINDIR}]] katydid OUTPUT_VARIABLE program)
+    string(REPLACE /usr/bin/katydid \"\${program}\" unit \"\${unit}\")
+    file(WRITE [[${made}/katydid.service]] \"\${unit}\")")
+install(FILES "${made}/katydid.service" DESTINATION lib/systemd/system)
