@@ -95,6 +95,13 @@ static const struct command COMMANDS[] = {
         .run = commands_service,
     },
     {
+        .name = "restart",
+        .arguments = {"", 0, 0},
+        .help = "let this program take the place of the agent; running jobs go on",
+        .example = "restart",
+        .run = commands_restart,
+    },
+    {
         .name = "invite",
         .arguments = {"", 0, 0},
         .help = "print a token that lets a machine into the fleet",

@@ -34,6 +34,7 @@ int commands_owner(const struct command_line *line);
 int commands_pause(const struct command_line *line);
 int commands_queue(const struct command_line *line);
 int commands_rejoin(const struct command_line *line);
+int commands_restart(const struct command_line *line);
 int commands_resume(const struct command_line *line);
 int commands_rm(const struct command_line *line);
 int commands_run(const struct command_line *line);

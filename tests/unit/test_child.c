@@ -40,7 +40,7 @@ static int set_up(void **state)
     snprintf(path, sizeof path, "%s/node", world->top);
     if (agent_dir_create(&world->dir, path) != 0)
         return 1;
-    world->control = agent_dir_listen(&world->dir);
+    world->control = agent_dir_listen(&world->dir, "control", SOCK_STREAM);
     return world->control < 0;
 }
 
@@ -232,7 +232,7 @@ static void asked_to_stop_it_is_not_started_again(void **state)
 static void a_control_socket_left_by_a_crash_is_replaced(void **state)
 {
     struct world *world = *state;
-    int again = agent_dir_listen(&world->dir);
+    int again = agent_dir_listen(&world->dir, "control", SOCK_STREAM);
     struct stat status;
     assert_true(again >= 0);
     assert_int_equal(fstatat(world->dir.directory, "control", &status, AT_SYMLINK_NOFOLLOW), 0);
@@ -247,7 +247,7 @@ static void a_deep_directory_has_a_control_socket_too(void **state)
     snprintf(path, sizeof path, "%s/%0200d", world->top, 0);
     struct agent_dir deep;
     assert_int_equal(agent_dir_create(&deep, path), 0);
-    int control = agent_dir_listen(&deep);
+    int control = agent_dir_listen(&deep, "control", SOCK_STREAM);
     assert_true(control >= 0);
     close(control);
     agent_dir_close(&deep);

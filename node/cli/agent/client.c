@@ -42,14 +42,14 @@ static int refuse_connect(const char *directory, int error)
 }
 
 // A socket's address has 108 characters; a deeper DIR is reached through its descriptor.
-static int connect_control(const char *directory, int *ret_socket)
+int client_connect(const char *directory, const char *name, int type, int *ret_socket)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     int folder = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (folder < 0)
         return -errno;
-    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/control", folder);
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/%s", folder, name);
+    int fd = socket(AF_UNIX, type | SOCK_CLOEXEC, 0);
     int error = fd < 0 || connect(fd, (const struct sockaddr *)&address, sizeof address) ? -errno : 0;
     close(folder);
     if (error && fd >= 0)
@@ -57,6 +57,11 @@ static int connect_control(const char *directory, int *ret_socket)
     if (!error)
         *ret_socket = fd;
     return error;
+}
+
+static int connect_control(const char *directory, int *ret_socket)
+{
+    return client_connect(directory, "control", SOCK_STREAM, ret_socket);
 }
 
 int client_open(const struct command_line *line, struct client *ret_client)

@@ -39,6 +39,8 @@ struct client {
 int client_open(const struct command_line *line, struct client *ret_client);
 // The same of the agent at `directory`, with nothing said. client_close is needed either way.
 bool client_open_quietly(const char *directory, struct client *ret_client);
+// Another socket below DIR, with nothing said. 0 or -errno.
+int client_connect(const char *directory, const char *name, int type, int *ret_socket) WARN_UNUSED;
 void client_close(struct client *client); // safe on a zeroed one
 
 void client_send(struct client *client, const struct control_request *request);

@@ -1,5 +1,7 @@
 // `agent`: this process becomes the runner, which starts the network process itself: the same program, with
 // CHILD_ARGUMENT as its first word.
+#include "node/cli/commands/agent.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -111,30 +113,41 @@ static int read_metered(const struct command_line *line, struct sensors_machine 
     return COMMAND_DONE;
 }
 
+static int read_options(const struct command_line *line, struct words *words, struct runner_options *options)
+{
+    struct places_wish *places = &options->places;
+    int status = add_listen(line, words);
+    if (status == COMMAND_DONE)
+        status = add_capacity(line, words);
+    if (status == COMMAND_DONE)
+        status = add_discipline(line, words);
+    if (status == COMMAND_DONE)
+        status = read_places(line, "advertise", places->advertise, &places->advertise_count);
+    if (status == COMMAND_DONE)
+        status = read_places(line, "seed", places->seeds, &places->seed_count);
+    if (status == COMMAND_DONE)
+        status = read_metered(line, &options->machine);
+    if (command_line_has(line, "no-beacon")) {
+        words->items[words->count++] = "--beacon";
+        words->items[words->count++] = "no";
+    }
+    options->arguments = words->items;
+    options->argument_count = words->count;
+    return status;
+}
+
+int agent_check_options(const struct command_line *line)
+{
+    return read_options(line, &(struct words){0}, &(struct runner_options){0});
+}
+
 int commands_agent(const struct command_line *line)
 {
     struct words words = {0};
     char *directory = place_dir(line);
     struct runner_options options = {
         .directory = directory, .policy_file = command_line_find(line, "policy"), .build = KATYDID_VERSION};
-    struct places_wish *places = &options.places;
-    int status = add_listen(line, &words);
-    if (status == COMMAND_DONE)
-        status = add_capacity(line, &words);
-    if (status == COMMAND_DONE)
-        status = add_discipline(line, &words);
-    if (status == COMMAND_DONE)
-        status = read_places(line, "advertise", places->advertise, &places->advertise_count);
-    if (status == COMMAND_DONE)
-        status = read_places(line, "seed", places->seeds, &places->seed_count);
-    if (status == COMMAND_DONE)
-        status = read_metered(line, &options.machine);
-    if (command_line_has(line, "no-beacon")) {
-        words.items[words.count++] = "--beacon";
-        words.items[words.count++] = "no";
-    }
-    options.arguments = words.items;
-    options.argument_count = words.count;
+    int status = read_options(line, &words, &options);
     if (status == COMMAND_DONE)
         status = runner_main(&options);
     free(directory);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/signalfd.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "node/io/clock.h"
@@ -45,6 +46,7 @@ static int open_signals(void)
     sigaddset(&set, SIGTERM);
     sigaddset(&set, SIGINT);
     sigaddset(&set, SIGHUP);
+    sigaddset(&set, SIGUSR1);
     sigprocmask(SIG_SETMASK, &set, NULL);
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
@@ -90,9 +92,22 @@ static int open_state(struct runner *runner)
     return 0;
 }
 
+static int open_doors(struct runner *runner, bool is_heir)
+{
+    if (!is_heir) {
+        cage_open_house(&runner->processes.house, runner->dir.runner);
+        runner->control = agent_dir_listen(&runner->dir, "control", SOCK_STREAM);
+    }
+    if (runner->control < 0)
+        return fail("DIR/control", strerror(-runner->control));
+    succession_open(runner);
+    return 0;
+}
+
 static int open_all(struct runner *runner)
 {
-    int status = open_directory(runner);
+    bool is_heir = succession_is_heir();
+    int status = is_heir ? !succession_inherit(runner) : open_directory(runner);
     if (status != 0)
         return status;
     if (!read_boot_id(runner->boot))
@@ -107,13 +122,7 @@ static int open_all(struct runner *runner)
     if (r != 0)
         return fail("child subreaper", strerror(-r));
     status = open_state(runner);
-    if (status != 0)
-        return status;
-    cage_open_house(&runner->processes.house, runner->dir.runner);
-    runner->control = agent_dir_listen(&runner->dir);
-    if (runner->control < 0)
-        return fail("DIR/control", strerror(-runner->control));
-    return 0;
+    return status != 0 ? status : open_doors(runner, is_heir);
 }
 
 static void init(struct runner *runner, const struct runner_options *options)
@@ -123,6 +132,7 @@ static void init(struct runner *runner, const struct runner_options *options)
     runner->dir = (struct agent_dir){.directory = -1, .runner = -1, .net = -1, .lock = -1};
     runner->evidence = (struct evidence){.authority_file.fd = -1, .node_file.fd = -1, .floors.log.fd = -1};
     runner->journal.log.fd = -1;
+    runner->succession = (struct succession){.listener = -1, .asker = -1};
     runner->tokens = CHECK_RATE_BURST * UINT64_C(1000);
     runner->tokens_at_ms = clock_now_ms();
     zone_files_init(&runner->zones);
@@ -138,6 +148,7 @@ static void init(struct runner *runner, const struct runner_options *options)
 static void close_all(struct runner *runner)
 {
     link_deinit(&runner->child.link);
+    succession_close(runner);
     if (runner->control >= 0) {
         close(runner->control);
         unlinkat(runner->dir.directory, "control", 0);
@@ -205,6 +216,20 @@ static void stop(struct runner *runner)
     child_stop(&runner->child, clock_now_ms());
 }
 
+static void stop_when_idle(struct runner *runner)
+{
+    char more[64];
+    if (runner->is_stopping || runner->idle_by_ms)
+        return;
+    runner->idle_by_ms = clock_now_ms() + RUNNER_IDLE_MS;
+    if (runner->processes.live_count)
+        notice_say(EFFECT_INFO,
+                   "stopping when no job runs, in %d minutes at the latest; `katydid restart` need not wait",
+                   RUNNER_IDLE_MS / 60000);
+    snprintf(more, sizeof more, "EXTEND_TIMEOUT_USEC=%d000", RUNNER_IDLE_MS + 2 * RUNNER_STOP_MS);
+    notice_service(more);
+}
+
 static void forget_ahead(struct runner *runner)
 {
     if (journal_forget_ahead(&runner->journal, clock_wall_ms()) != 0)
@@ -255,6 +280,8 @@ static void read_signals(struct runner *runner)
         // SIGHUP comes of a terminal that is closed, or to make a daemon read its files anew.
         if (infos[i].ssi_signo == SIGHUP)
             notice_say(EFFECT_INFO, "SIGHUP: the agent goes on; it notices changed files by itself");
+        else if (infos[i].ssi_signo == SIGUSR1)
+            stop_when_idle(runner);
         else if (infos[i].ssi_signo != SIGCHLD)
             stop(runner);
     runner_reap(runner); // several deaths may have been told as one
@@ -321,6 +348,10 @@ static void tick(struct runner *runner)
         runner->is_ready = true;
         notice_service("READY=1");
     }
+    if (runner->idle_by_ms && !runner->is_stopping &&
+        (!runner->processes.live_count || now_ms >= runner->idle_by_ms))
+        stop(runner);
+    succession_tick(runner, now_ms);
 }
 
 static uint64_t sleep_ms(const struct runner *runner)
@@ -344,10 +375,11 @@ static void turn(struct runner *runner)
     short wanted = POLLIN;
     if (talks && link_wants_write(&runner->child.link))
         wanted |= POLLOUT;
-    struct pollfd ready[4] = {{.fd = runner->signals, .events = POLLIN},
+    struct pollfd ready[5] = {{.fd = runner->signals, .events = POLLIN},
                               {.fd = talks ? runner->child.link.fd : -1, .events = wanted},
                               {.fd = runner->watches.ready, .events = POLLIN},
-                              {.fd = starters_ready(runner->starters), .events = POLLIN}};
+                              {.fd = starters_ready(runner->starters), .events = POLLIN},
+                              {.fd = succession_descriptor(&runner->succession), .events = POLLIN}};
     gap_sleep(&runner->gap, now_ns + timeout_ms * UINT64_C(1000000));
     poll(ready, COUNT_OF(ready), (int)timeout_ms);
     runner_check_gap(runner);
@@ -363,6 +395,8 @@ static void turn(struct runner *runner)
         runner_listen(runner);
     if (ready[2].revents)
         watches_read(runner);
+    if (ready[4].revents)
+        succession_read(runner);
     tick(runner);
 }
 
@@ -387,6 +421,7 @@ static void run(struct runner *runner)
 {
     child_init(&runner->child, &runner->dir, runner->control);
     follow_places(runner);
+    runner_reap(runner); // inherited commands may have ended while no program listened
     while (!is_over(runner) && !(runner->is_stopping && clock_now_ms() >= runner->stop_at_ms))
         turn(runner);
     if (!is_over(runner))

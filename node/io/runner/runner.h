@@ -8,6 +8,8 @@
 //
 // SIGTERM or SIGINT: commands get TERM and their grace, at most RUNNER_STOP_GRACE_MS; the network
 // process stops; exit 0 within RUNNER_STOP_MS. A second signal: at once. SIGHUP changes nothing.
+// SIGUSR1: the same as soon as nothing runs, at the latest after RUNNER_IDLE_MS; until then all goes on. That
+// is for a service manager that restarts; who can, lets another program take over instead (succession.h).
 #ifndef NODE_IO_RUNNER_RUNNER_H
 #define NODE_IO_RUNNER_RUNNER_H
 
@@ -17,6 +19,7 @@
 enum {
     RUNNER_STOP_GRACE_MS = 8000,
     RUNNER_STOP_MS = 14000,
+    RUNNER_IDLE_MS = 300000,
     RUNNER_NO_AGENT = 3, // exit status: nobody made a node in that directory
 };
 

@@ -117,15 +117,21 @@ void runner_take_leftover(void *context, const struct journal_leftover *leftover
                                 .frame = leftover->frame};
     bool same_boot = memcmp(leftover->boot, runner->boot, sizeof runner->boot) == 0;
     if (run.frame.kind == FRAME_STARTED && same_boot)
-        run.cause = PROCESSES_SHUTDOWN; // to be looked for
-    processes_add(&runner->processes, &run);
+        run.cause = PROCESSES_SHUTDOWN;               // to be looked for
+    if (!processes_find(&runner->processes, &run.id)) // else it was inherited
+        processes_add(&runner->processes, &run);
+}
+
+static bool is_lost(const struct processes_run *run)
+{
+    return run->state == PROCESSES_ENDED && run->frame.kind == FRAME_STARTED;
 }
 
 static bool is_not_left_over(const void *context, const struct run_id *id)
 {
     const struct runner *runner = context;
     const struct processes_run *run = processes_find(&runner->processes, id);
-    return !run || run->frame.kind != FRAME_STARTED || run->cause != PROCESSES_SHUTDOWN;
+    return !run || !is_lost(run) || run->cause != PROCESSES_SHUTDOWN;
 }
 
 // Every process of the machine whose environment names such a run, until none is left.
@@ -149,14 +155,14 @@ void runner_settle_leftovers(struct runner *runner)
 {
     size_t lost = 0, here = 0;
     for (size_t i = 0; i < runner->processes.count; i++) {
-        lost += runner->processes.items[i]->frame.kind == FRAME_STARTED;
+        lost += is_lost(runner->processes.items[i]);
         here += runner->processes.items[i]->cause == PROCESSES_SHUTDOWN;
     }
     if (here)
         kill_leftovers(runner);
     for (size_t i = 0; i < runner->processes.count; i++) {
         struct processes_run *run = runner->processes.items[i];
-        if (run->frame.kind != FRAME_STARTED)
+        if (!is_lost(run))
             continue;
         run->frame.kind = FRAME_ENDED;
         run->frame.status = LEDGER_LOST;

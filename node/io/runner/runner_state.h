@@ -8,6 +8,7 @@
 #include "node/io/runner/exec/journal.h"
 #include "node/io/runner/runner.h"
 #include "node/io/runner/sandbox/child.h"
+#include "node/io/runner/succession.h"
 #include "node/io/runner/watches.h"
 #include "node/io/runner/when/readings.h"
 #include "node/io/runner/when/trials.h"
@@ -50,6 +51,7 @@ struct runner {
     struct account_cache accounts;
     struct policy policies[2];
     struct child child;
+    struct succession succession;
     struct places *places; // owned
     const char **words;    // owned: the arguments of the network process, places included
 
@@ -71,8 +73,9 @@ struct runner {
     uint64_t swept_ms;      // when it was last looked at what ended runs left behind
     uint64_t swept_told_ms;
     bool wants_sweep;
-    bool has_given_up; // and said so: its journal cannot be written
-    bool is_ready;     // said so to the service manager
+    bool has_given_up;   // and said so: its journal cannot be written
+    bool is_ready;       // said so to the service manager
+    uint64_t idle_by_ms; // it stops when nothing runs, at the latest then; 0: it was not asked to
     bool is_stopping;
     uint64_t stop_at_ms; // when patience ends
     int exit_status;

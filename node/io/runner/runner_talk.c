@@ -45,7 +45,7 @@ static void tell_run(struct runner *runner, struct processes_run *run)
     }
 }
 
-// Each run has two descriptors here and two there, and two more until its command has them; the rest is for
+// Each run has four descriptors here and two there, and two more until its command has them; the rest is for
 // clients and links.
 static uint16_t count_slots(const struct runner *runner)
 {
@@ -54,7 +54,7 @@ static uint16_t count_slots(const struct runner *runner)
         return 0;
     rlim_t room =
         limit.rlim_cur > 2 * OTHER_FILE_COUNT ? limit.rlim_cur - OTHER_FILE_COUNT : OTHER_FILE_COUNT;
-    return (uint16_t)MIN_OF(room / 4, (rlim_t)LIMIT_RUNNING_COUNT_MAX);
+    return (uint16_t)MIN_OF(room / 6, (rlim_t)LIMIT_RUNNING_COUNT_MAX);
 }
 
 // The first word; again when what it says has changed.

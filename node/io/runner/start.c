@@ -101,9 +101,12 @@ static void begin(struct runner *runner, const struct check *check, struct proce
     struct spawn_pipes pipes;
     if (check->user_trouble) {
         failed(runner, run, check->user_trouble, check->user.name);
-    } else if (!spawn_open_pipes(&pipes)) {
-        failed(runner, run, "start", strerror(errno));
+    } else if (!lifeline_open(&run->lifeline) || !spawn_open_pipes(&pipes)) {
+        const char *why = strerror(errno);
+        lifeline_close(&run->lifeline);
+        failed(runner, run, "start", why);
     } else {
+        pipes.lifeline = run->lifeline;
         run->output = pipes.output[0];
         run->errors = pipes.errors[0];
         runner->tell_at_ms = MIN_OF(runner->tell_at_ms, run->told_ms + RUNNER_TELL_MS);

@@ -126,6 +126,19 @@ static void add(struct watches *watches, const struct hash *definition, uint16_t
         (struct watches_item){.definition = *definition, .trigger = trigger, .output = -1};
 }
 
+static void listen_to(const struct watches *watches, const struct watches_item *item)
+{
+    struct epoll_event wanted = {.events = EPOLLIN};
+    if (item->output >= 0)
+        (void)epoll_ctl(watches->ready, EPOLL_CTL_ADD, item->output, &wanted);
+}
+
+void watches_adopt(struct watches *watches, const struct watches_item *item)
+{
+    *APPEND(watches->items, watches->count, watches->capacity) = *item;
+    listen_to(watches, item);
+}
+
 void watches_offer(struct runner *runner, const struct hash *definition)
 {
     struct arena arena = {0};
@@ -169,8 +182,7 @@ static void start(struct runner *runner, struct watches_item *item, const struct
     item->pid = process.pid;
     item->output = process.output;
     item->started_ms = now_ms;
-    struct epoll_event wanted = {.events = EPOLLIN};
-    (void)epoll_ctl(runner->watches.ready, EPOLL_CTL_ADD, item->output, &wanted);
+    listen_to(&runner->watches, item);
 }
 
 // In force, allowed, meant for this node, with a user there is: then it is watched.

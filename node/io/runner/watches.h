@@ -59,6 +59,8 @@ struct watches {
 
 void watches_init(struct watches *watches);
 void watches_deinit(struct watches *watches); // ends all of them
+// One that an earlier program of this process watched with, so that no change is missed (bequest.h).
+void watches_adopt(struct watches *watches, const struct watches_item *item);
 // A definition was fed and accepted: watch for it if it has file triggers.
 void watches_offer(struct runner *runner, const struct hash *definition);
 void watches_read(struct runner *runner);                  // `ready` is

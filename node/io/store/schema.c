@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "node/io/store/database.h"
 #include "proto/ledger.h"
 
 static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9, "an index and queries name statuses by their numbers");
@@ -61,6 +62,11 @@ static const char *const steps[] = {
     "ALTER TABLE stamped RENAME TO record;"
     "CREATE INDEX record_order ON record (kind, number);",
 };
+
+size_t schema_version(void)
+{
+    return COUNT_OF(steps);
+}
 
 static int take_step(struct database *database, int version)
 {

@@ -14,7 +14,11 @@
 #ifndef NODE_IO_STORE_SCHEMA_H
 #define NODE_IO_STORE_SCHEMA_H
 
-#include "node/io/store/database.h"
+#include "proto/base.h"
+
+struct database;
+
+size_t schema_version(void); // how many steps this build knows
 
 // 0, STORE_NEWER, or what database_run returns.
 int schema_migrate(struct database *database) WARN_UNUSED;

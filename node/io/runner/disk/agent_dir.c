@@ -358,24 +358,24 @@ int agent_dir_give_net(struct agent_dir *dir)
 }
 
 // Through /proc, because the name of a socket may be 107 bytes long and DIR may be deeper than that.
-static int bind_below(int fd, int directory)
+static int bind_below(int fd, int directory, const char *name)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/control", directory);
+    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/%s", directory, name);
     mode_t before = umask(0177);
     int r = bind(fd, (const struct sockaddr *)&address, sizeof address) == 0 ? 0 : -errno;
     umask(before);
     return r;
 }
 
-int agent_dir_listen(const struct agent_dir *dir)
+int agent_dir_listen(const struct agent_dir *dir, const char *name, int type)
 {
-    if (unlinkat(dir->directory, "control", 0) != 0 && errno != ENOENT)
+    if (unlinkat(dir->directory, name, 0) != 0 && errno != ENOENT)
         return -errno;
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int fd = socket(AF_UNIX, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
         return -errno;
-    int r = bind_below(fd, dir->directory);
+    int r = bind_below(fd, dir->directory, name);
     if (r == 0 && listen(fd, BACKLOG) != 0)
         r = -errno;
     if (r == 0)

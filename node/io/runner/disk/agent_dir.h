@@ -3,8 +3,8 @@
 //   DIR       0711  of whoever runs the agent
 //     lock    0600  flock held by the runner (init and join hold it too); contains its pid
 //     control 0600  the socket of the control API; the runner's
-//     runner/ 0700  pin authority node floors journal leaving left secrets/ ballast: the runner's alone
-//     net/    0700  katydid.db keys ballast: of the user the network process runs as
+//     runner/ 0700  pin authority node floors journal leaving left restart secrets/ ballast: the runner's
+//     alone net/    0700  katydid.db keys ballast: of the user the network process runs as
 //
 // Started by root, the network process runs as the user `katydid` where that user exists and can
 // reach DIR (every directory above it lets others pass), else as root without capabilities.
@@ -46,10 +46,10 @@ int agent_dir_open(struct agent_dir *dir, const char *path) WARN_UNUSED;
 // Lets go of the lock. Safe after a failed create or open, not on memory never passed to one.
 void agent_dir_close(struct agent_dir *dir);
 
-// Makes DIR/control; what lies there is left from before, for we hold the lock. It listens before a network
-// process does and while one is restarted, so a client waits instead of failing; that process may not make
-// such sockets. A descriptor or -errno.
-int agent_dir_listen(const struct agent_dir *dir) WARN_UNUSED;
+// Makes a socket of this type below DIR; what lies there is left from before, for we hold the lock.
+// DIR/control listens before a network process does and while one is restarted, so a client waits instead of
+// failing; that process may not make such sockets. A descriptor or -errno.
+int agent_dir_listen(const struct agent_dir *dir, const char *name, int type) WARN_UNUSED;
 
 // A person who wants this node to leave its fleet notes it where the network process cannot write, in
 // runner/leaving; without that its word that the node has left counts for nothing. 0 or -errno.

@@ -255,8 +255,9 @@ int journal_start(struct journal *journal, const struct journal_leftover *start,
 
 int journal_end(struct journal *journal, const struct frame *ended)
 {
-    struct journal_open_run *open = find_open(journal, &ended->run);
-    assert(ended->kind == FRAME_ENDED && open);
+    struct journal_open_run *open =
+        get_open(journal, &ended->run); // new: inherited, and its start is damaged
+    assert(ended->kind == FRAME_ENDED);
     buffer_clear(&open->mark);
     buffer_add_u8(&open->mark, MARK_ENDED);
     frame_encode(ended, &open->mark);

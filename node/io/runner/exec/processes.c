@@ -53,6 +53,7 @@ void processes_deinit(struct processes *processes)
 {
     for (size_t i = 0; i < processes->count; i++) {
         close_pipes(processes->items[i]);
+        lifeline_close(&processes->items[i]->lifeline);
         cage_deinit(&processes->items[i]->cage, &processes->house);
         free(processes->items[i]);
     }
@@ -121,6 +122,7 @@ static void remove_live(struct processes *processes, struct processes_run *run)
         link = &(*link)->next_by_job;
     *link = run->next_by_job;
     processes->live_count--;
+    lifeline_close(&run->lifeline);
 }
 
 struct processes_run *processes_add(struct processes *processes, const struct processes_run *run)

@@ -57,6 +57,7 @@ struct processes_run {
     bool is_told;                   // the network process knows that it is being started
     pid_t pid;                      // 0 until then, and in ENDED
     int output, errors;             // owned; -1: a run of an earlier runner
+    struct lifeline lifeline;       // owned; none in ENDED
     uint64_t taken[2];              // bytes that were taken out of them
     uint64_t grace_ms;
     uint64_t deadline_ms;   // RUNNING: of the time limit; STOPPING: of the grace. Monotonic

@@ -46,6 +46,7 @@ struct handover {
     int input, output, errors; // ends for the child; input -1: /dev/null
     int cgroup;                // its cgroup.procs; -1: none
     const char *home;
+    struct lifeline lifeline;
     cpu_set_t cpus;
     pid_t parent;
     bool is_root;
@@ -79,6 +80,17 @@ IN_CHILD static bool enter_cgroup(struct handover *handover)
            fail(handover, STAGE_CGROUP);
 }
 
+// While it has the runner's rights, which are those that the signal is sent with.
+IN_CHILD static bool tie(struct handover *handover)
+{
+    const int *ends = handover->lifeline.ends;
+    long self = syscall(SYS_getpid);
+    return !ends[0] ||
+           (syscall(SYS_fcntl, ends[0], F_SETOWN, self) == 0 &&
+            syscall(SYS_fcntl, ends[1], F_SETOWN, self) == 0) ||
+           fail(handover, STAGE_SETUP);
+}
+
 // Root without capabilities cannot say what its groups are, and is root all the same.
 IN_CHILD static bool set_groups(const struct account *account)
 {
@@ -94,7 +106,8 @@ IN_CHILD static bool switch_user(struct handover *handover)
          syscall(SET_USER, account->user, account->user, account->user) != 0))
         return fail(handover, STAGE_USER);
     // After the switch, which would clear it.
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != handover->parent)
+    if ((!handover->lifeline.ends[0] && prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0) ||
+        getppid() != handover->parent)
         return fail(handover, STAGE_SETUP);
     if (!handover->request->limits.may_gain && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
         return fail(handover, STAGE_SETUP);
@@ -237,7 +250,7 @@ IN_CHILD static int child_main(void *argument)
     umask(022);
     if (setsid() < 0)
         fail(handover, STAGE_SETUP);
-    else if (enter_cgroup(handover) && switch_user(handover) && part_files(handover) &&
+    else if (tie(handover) && enter_cgroup(handover) && switch_user(handover) && part_files(handover) &&
              open_files(handover) && enter_directory(handover) && set_limits(handover) &&
              set_own_limits(handover)) {
         sigaction(SIGPIPE, &standard, NULL);
@@ -356,7 +369,7 @@ static pid_t clone_child(struct handover *handover, pid_t *ret_pid)
 
 bool spawn_open_pipes(struct spawn_pipes *ret_pipes)
 {
-    struct spawn_pipes pipes;
+    struct spawn_pipes pipes = {0};
     if (pipe2(pipes.output, O_CLOEXEC) != 0)
         return false;
     if (pipe2(pipes.errors, O_CLOEXEC) != 0) {
@@ -385,6 +398,7 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
                                 .home = account_start(request->account),
                                 .output = pipes->output[1],
                                 .errors = pipes->errors[1],
+                                .lifeline = pipes->lifeline,
                                 .parent = getpid(),
                                 .is_root = geteuid() == 0};
     pid_t pid = -1;

@@ -11,13 +11,14 @@
 // The calling thread waits for exec, which takes as long as folder and program take to answer. Where that
 // may be a stranger's file system, threads that may wait do it (starters.h).
 //
-// The command leads its own session and process group, dies with the runner (PDEATHSIG), gains no
+// The command leads its own session and process group, dies with the runner (lifeline.h), gains no
 // rights by setuid programs unless its job says so, dumps no core and has the usual 1,024 descriptors (soft).
 #ifndef NODE_IO_RUNNER_EXEC_SPAWN_H
 #define NODE_IO_RUNNER_EXEC_SPAWN_H
 
 #include "node/io/runner/exec/account.h"
 #include "node/io/runner/exec/cgroup.h"
+#include "node/io/runner/exec/lifeline.h"
 #include "proto/definition_options.h"
 #include "proto/reason.h"
 
@@ -45,6 +46,7 @@ struct spawn_request {
 struct spawn_pipes { // close-on-exec: read end, non-blocking, and write end
     int output[2];
     int errors[2];
+    struct lifeline lifeline; // borrowed; none: the command dies with the thread that starts it
 };
 
 struct spawn_process {

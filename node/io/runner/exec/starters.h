@@ -8,7 +8,7 @@
 // STARTERS_COUNT threads share the work, because several starts at once are faster than one after another.
 // When something waits and none of them has taken anything for STARTERS_STUCK_MS, one more is made, so there
 // are never more than commands being started. No thread ends before the runner does: the kernel ends a
-// command with the thread that started it.
+// command that has no lifeline with the thread that started it.
 #ifndef NODE_IO_RUNNER_EXEC_STARTERS_H
 #define NODE_IO_RUNNER_EXEC_STARTERS_H
 

@@ -79,6 +79,18 @@ void warden_ended(struct warden *warden, pid_t pid)
     *warden = (struct warden){0};
 }
 
+void warden_renew(struct warden *warden, const struct cgroup_tree *tree)
+{
+    pid_t pid = warden->pid;
+    if (!pid)
+        return;
+    kill(pid, SIGKILL);
+    while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+        continue;
+    warden_ended(warden, pid);
+    warden_open(warden, tree);
+}
+
 void warden_close(struct warden *warden)
 {
     pid_t pid = warden->pid;

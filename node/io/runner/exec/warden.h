@@ -17,6 +17,8 @@ struct warden {
 
 // Unless there is one. When none can be had, the next runner does its work.
 void warden_open(struct warden *warden, const struct cgroup_tree *tree);
+// One that an earlier program of this process made is replaced, and does not do its work.
+void warden_renew(struct warden *warden, const struct cgroup_tree *tree);
 void warden_close(struct warden *warden);            // it does its work, and is waited for
 void warden_ended(struct warden *warden, pid_t pid); // this child was reaped, whoever it was
 // Before a process is stopped, and after it was continued.

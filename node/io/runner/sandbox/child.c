@@ -90,6 +90,12 @@ void child_stop(struct child *child, uint64_t now_ms)
         kill(child->pid, SIGTERM);
 }
 
+void child_resume(struct child *child)
+{
+    child->is_stopping = false;
+    child->retry_at_ms = 0;
+}
+
 static void say_end(const struct child *child, int status)
 {
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGSYS)

@@ -76,6 +76,7 @@ void child_end(struct child *child, const char *why);
 void child_closed(struct child *child, uint64_t now_ms);
 // Asks it to stop (SIGTERM; killed after CHILD_STOP_MS) and starts no other.
 void child_stop(struct child *child, uint64_t now_ms);
+void child_resume(struct child *child); // takes that back
 // It was reaped with this wait status.
 void child_ended(struct child *child, int status, uint64_t now_ms);
 

@@ -121,8 +121,8 @@ void trials_begin(struct trials *trials, struct starters *starters, const struct
     int output = open("/dev/null", O_WRONLY | O_CLOEXEC);
     int errors = output < 0 ? -1 : fcntl(output, F_DUPFD_CLOEXEC, 0);
     if (errors >= 0) {
-        item->starting =
-            starters_add(starters, id, request, &(struct spawn_pipes){{-1, output}, {-1, errors}});
+        item->starting = starters_add(starters, id, request,
+                                      &(struct spawn_pipes){.output = {-1, output}, .errors = {-1, errors}});
         return;
     }
     end_unstarted(item, strerror(errno));

@@ -1,0 +1,175 @@
+// `restart`: this program takes the place of the agent that runs (node/io/runner/succession.h). All that
+// could keep it from going on from there is looked at first, while nothing has happened yet.
+#include <errno.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "node/cli/agent/client.h"
+#include "node/cli/commands.h"
+#include "node/cli/commands/agent.h"
+#include "node/cli/output/document.h"
+#include "node/cli/output/print.h"
+#include "node/io/clock.h"
+#include "node/io/runner/bequest.h"
+#include "node/io/runner/succession.h"
+#include "node/io/store/schema.h"
+
+#define UNCHANGED "nothing was changed"
+#define BY_HAND   UNCHANGED ": stop the agent when no job runs, and start it again"
+
+struct restart {
+    struct client client;
+    int socket;
+    char program[PATH_MAX];
+    struct succession_message offer, answer;
+    const char *const *agent_line; // into the offer
+    size_t agent_line_count;
+};
+
+static bool hear(int socket, size_t count_min, struct succession_message *ret_message)
+{
+    poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, CLIENT_ANSWER_MS);
+    return succession_receive(socket, ret_message) && ret_message->count >= count_min;
+}
+
+static int call(struct restart *restart)
+{
+    int error =
+        client_connect(restart->client.directory, SUCCESSION_SOCKET, SOCK_SEQPACKET, &restart->socket);
+    if (error == -ENOENT || error == -ECONNREFUSED)
+        return print_failure("the agent is of a version that cannot hand its jobs over; " BY_HAND);
+    if (error)
+        return print_failure("%s/%s: %s", restart->client.directory, SUCCESSION_SOCKET, strerror(-error));
+    if (!hear(restart->socket, SUCCESSION_OFFER_COUNT, &restart->offer))
+        return print_failure("the agent does not answer, and " UNCHANGED "; its log says more");
+    size_t at = SUCCESSION_OFFER_COUNT;
+    while (at < restart->offer.count && restart->offer.words[at++][0])
+        ;
+    restart->agent_line = restart->offer.words + at;
+    restart->agent_line_count = restart->offer.count - at;
+    return COMMAND_DONE;
+}
+
+static int offered(const struct restart *restart, size_t word)
+{
+    return atoi(restart->offer.words[word]);
+}
+
+static int choose_form(const struct restart *restart)
+{
+    return MIN_OF(offered(restart, SUCCESSION_NEWEST), (int)BEQUEST_FORM_NEWEST);
+}
+
+static int check_versions(const struct restart *restart)
+{
+    const char *build = restart->offer.words[SUCCESSION_BUILD];
+    if (offered(restart, SUCCESSION_STORE) > (int)schema_version())
+        return print_failure(
+            "the agent (%s) keeps its records in a way that this program (%s) cannot read; " UNCHANGED
+            ": stay with %s, or join anew with this one",
+            build, KATYDID_VERSION, build);
+    if (choose_form(restart) < MAX_OF(offered(restart, SUCCESSION_OLDEST), (int)BEQUEST_FORM_OLDEST))
+        return print_failure(
+            "the agent (%s) and this program (%s) are too far apart to hand jobs over; " BY_HAND, build,
+            KATYDID_VERSION);
+    return COMMAND_DONE;
+}
+
+static int check_options(const struct restart *restart)
+{
+    struct command_line line;
+    int status =
+        command_line_parse((int)restart->agent_line_count, (char **)(uintptr_t)restart->agent_line, &line);
+    if (status == COMMAND_DONE)
+        status = agent_check_options(&line);
+    command_line_deinit(&line);
+    if (status != COMMAND_DONE)
+        return print_failure("the agent was started with that, and this program does not take it; " BY_HAND);
+    return COMMAND_DONE;
+}
+
+static int take_place(struct restart *restart)
+{
+    const struct print_text form = print_format("%d", choose_form(restart));
+    if (readlink("/proc/self/exe", restart->program, sizeof restart->program - 1) < 0)
+        return print_failure("this program does not find itself: /proc/self/exe: %s", strerror(errno));
+    succession_send(restart->socket, (const char *[]){form.text, restart->program}, SUCCESSION_WISH_COUNT);
+    if (!hear(restart->socket, SUCCESSION_ANSWER_COUNT, &restart->answer))
+        return print_failure("the agent did not come back; its log says why");
+    if (strcmp(restart->answer.words[SUCCESSION_VERDICT], SUCCESSION_DONE) != 0)
+        return print_failure("the agent was not restarted: %s", restart->answer.words[SUCCESSION_DETAIL]);
+    return COMMAND_DONE;
+}
+
+static void warn(const struct restart *restart)
+{
+    char started[PATH_MAX];
+    const char *first = restart->agent_line[0];
+    if (first[0] == '/' && realpath(first, started) && strcmp(started, restart->program) != 0)
+        print_notice("it was first started as %s; a service goes back to that at the next boot, unless you "
+                     "type `%s service install`",
+                     first, restart->program);
+    if (offered(restart, SUCCESSION_STORE) < (int)schema_version())
+        print_notice("its records are kept in a newer way now, which %s cannot read",
+                     restart->offer.words[SUCCESSION_BUILD]);
+}
+
+static void print_done(const struct command_line *line, const struct restart *restart, uint64_t took_ms)
+{
+    const char *former = restart->offer.words[SUCCESSION_BUILD];
+    int count = atoi(restart->answer.words[SUCCESSION_DETAIL]);
+    if (command_line_has(line, "json")) {
+        document_print(json_pack("{s:s, s:o, s:o, s:i, s:o}", "version", KATYDID_VERSION, "former_version",
+                                 document_text(former), "program", document_text(restart->program), "running",
+                                 count, "took_ms", document_number(took_ms)));
+        return;
+    }
+    struct print_text was =
+        strcmp(former, KATYDID_VERSION) ? print_format(" (was %s)", former) : (struct print_text){""};
+    struct print_text runs = count == 0   ? print_format("nothing was running")
+                             : count == 1 ? print_format("1 run goes on")
+                                          : print_format("%d runs go on", count);
+    print_line("restarted with %s%s in %s; %s", KATYDID_VERSION, was.text,
+               print_duration((int64_t)took_ms).text, runs.text);
+}
+
+// The socket was kept open, so a question waits for the new network process.
+static int await_agent(const struct command_line *line, struct restart *restart)
+{
+    struct control_reply reply;
+    client_close(&restart->client);
+    int status = client_open(line, &restart->client);
+    restart->client.awaited = "the restarted agent; running jobs go on";
+    return status == COMMAND_DONE ? client_ask_self(&restart->client, &reply) : status;
+}
+
+int commands_restart(const struct command_line *line)
+{
+    struct restart restart = {.socket = -1};
+    uint64_t begun_ms = clock_now_ms();
+    int status = client_open(line, &restart.client);
+    if (status == COMMAND_DONE)
+        status = call(&restart);
+    if (status == COMMAND_DONE)
+        status = check_versions(&restart);
+    if (status == COMMAND_DONE)
+        status = check_options(&restart);
+    if (status == COMMAND_DONE)
+        status = take_place(&restart);
+    if (status == COMMAND_DONE)
+        status = await_agent(line, &restart);
+    if (status == COMMAND_DONE) {
+        print_done(line, &restart, clock_now_ms() - begun_ms);
+        warn(&restart);
+    }
+    if (restart.socket >= 0)
+        close(restart.socket);
+    succession_deinit_message(&restart.offer);
+    succession_deinit_message(&restart.answer);
+    client_close(&restart.client);
+    return status;
+}

@@ -1,0 +1,297 @@
+#include "node/io/runner/succession.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/io/clock.h"
+#include "node/io/file.h"
+#include "node/io/notice.h"
+#include "node/io/runner/bequest.h"
+#include "node/io/runner/runner_state.h"
+#include "node/io/store/schema.h"
+
+static const char VARIABLE[] = "KATYDID_BEQUEST"; // the descriptor of a file in memory
+
+// --- messages ----------------------------------------------------------------
+
+struct number {
+    char text[24];
+};
+
+static struct number number_of(size_t value)
+{
+    struct number number;
+    snprintf(number.text, sizeof number.text, "%zu", value);
+    return number;
+}
+
+// `text` has a zero behind its `size` bytes, and is taken over.
+static struct succession_message split(char *text, size_t size)
+{
+    struct succession_message message = {.text = text, .words = base_alloc(size + 1, sizeof *message.words)};
+    for (size_t at = 0; at < size; at += strlen(text + at) + 1)
+        message.words[message.count++] = text + at;
+    return message;
+}
+
+bool succession_receive(int socket, struct succession_message *ret_message)
+{
+    char *text = base_alloc(SUCCESSION_SIZE_MAX + 1, 1);
+    ssize_t size = recv(socket, text, SUCCESSION_SIZE_MAX, MSG_DONTWAIT);
+    *ret_message = split(text, size > 0 ? (size_t)size : 0);
+    return size > 0;
+}
+
+void succession_deinit_message(struct succession_message *message)
+{
+    free(message->text);
+    free(message->words);
+    *message = (struct succession_message){0};
+}
+
+void succession_send(int socket, const char *const *words, size_t count)
+{
+    struct buffer packet = {0};
+    for (size_t i = 0; i < count; i++)
+        buffer_add(&packet, words[i], strlen(words[i]) + 1);
+    (void)!send(socket, packet.data, packet.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+    buffer_deinit(&packet);
+}
+
+static struct succession_message load_command_line(void)
+{
+    struct buffer text = {0};
+    (void)file_load("/proc/self/cmdline", SUCCESSION_SIZE_MAX, &text);
+    buffer_add_u8(&text, 0);
+    return split((char *)text.data, text.size - 1);
+}
+
+// --- who asks ----------------------------------------------------------------
+
+static void hang_up(struct succession *succession)
+{
+    if (succession->asker >= 0)
+        close(succession->asker);
+    free(succession->program);
+    *succession = (struct succession){.listener = succession->listener, .asker = -1};
+}
+
+static void answer(struct succession *succession, const char *verdict, const char *detail)
+{
+    succession_send(succession->asker, (const char *[]){verdict, detail}, SUCCESSION_ANSWER_COUNT);
+    hang_up(succession);
+}
+
+PRINTF_LIKE(2, 3) static void refuse(struct runner *runner, const char *format, ...)
+{
+    char why[NOTICE_SIZE_MAX / 2];
+    FORMAT_TEXT(why, format);
+    notice_say(EFFECT_WARNING, "no restart: %s", why);
+    if (runner->succession.program && !runner->is_stopping)
+        child_resume(&runner->child);
+    answer(&runner->succession, "refused", why);
+}
+
+static void offer(struct runner *runner)
+{
+    const struct number oldest = number_of(BEQUEST_FORM_OLDEST), newest = number_of(BEQUEST_FORM_NEWEST),
+                        store = number_of(schema_version());
+    const char *const head[] = {oldest.text, newest.text, store.text, runner->options->build, ""};
+    struct succession_message line = load_command_line();
+    const char **words = base_alloc(COUNT_OF(head) + line.count, sizeof *words);
+    memcpy(words, head, sizeof head);
+    memcpy(words + COUNT_OF(head), line.words, line.count * sizeof *words);
+    succession_send(runner->succession.asker, words, COUNT_OF(head) + line.count);
+    free(words);
+    succession_deinit_message(&line);
+}
+
+static bool has_untied_run(const struct processes *processes)
+{
+    for (size_t i = 0; i < processes->count; i++)
+        if (processes->items[i]->state != PROCESSES_ENDED && !processes->items[i]->lifeline.ends[0])
+            return true;
+    return false;
+}
+
+static void grant(struct runner *runner, const char *form, const char *program)
+{
+    struct stat status;
+    if (atoi(form) < BEQUEST_FORM_OLDEST || atoi(form) > BEQUEST_FORM_NEWEST) {
+        refuse(runner, "it cannot leave its runs in form %.20s", form);
+    } else if (stat(program, &status) != 0) {
+        refuse(runner, "%.500s: %s", program, strerror(errno));
+    } else if (agent_dir_has_own_network_user(&runner->dir) && !(status.st_mode & S_IXOTH)) {
+        refuse(runner, "the user katydid could not run the program: type chmod 755 %.500s", program);
+    } else {
+        notice_say(EFFECT_INFO, "restarting as %s", program);
+        runner->succession.program = base_copy_text(program);
+        runner->succession.until_ms = UINT64_MAX;
+        child_stop(&runner->child, clock_now_ms());
+    }
+}
+
+int succession_descriptor(const struct succession *succession)
+{
+    return succession->program ? -1 : succession->asker >= 0 ? succession->asker : succession->listener;
+}
+
+void succession_read(struct runner *runner)
+{
+    struct succession *succession = &runner->succession;
+    struct succession_message wish;
+    if (succession->asker < 0) {
+        succession->asker = accept4(succession->listener, NULL, NULL, SOCK_CLOEXEC);
+        succession->until_ms = clock_now_ms() + SUCCESSION_WISH_MS;
+        if (succession->asker >= 0)
+            offer(runner);
+        return;
+    }
+    if (succession_receive(succession->asker, &wish) && wish.count >= SUCCESSION_WISH_COUNT)
+        grant(runner, wish.words[SUCCESSION_FORM], wish.words[SUCCESSION_PROGRAM]);
+    else
+        hang_up(succession);
+    succession_deinit_message(&wish);
+}
+
+// --- going -------------------------------------------------------------------
+
+static struct bequest bequest_of(struct runner *runner)
+{
+    return (struct bequest){&runner->dir, &runner->control, &runner->succession.asker, &runner->processes,
+                            &runner->watches};
+}
+
+// A descriptor that stays open in an exec; -1: errno says why not.
+static int write_bequest(const struct bequest *bequest)
+{
+    struct buffer encoded = {0};
+    bequest_encode(bequest, &encoded);
+    int file = memfd_create("bequest", 0);
+    if (file >= 0 && pwrite(file, encoded.data, encoded.size, 0) != (ssize_t)encoded.size) {
+        close(file);
+        file = -1;
+    }
+    buffer_deinit(&encoded);
+    return file;
+}
+
+// Returns errno, if at all. Signals that come meanwhile stay blocked, and wait for the next runner.
+static int become(struct runner *runner)
+{
+    const struct bequest bequest = bequest_of(runner);
+    int file = write_bequest(&bequest);
+    if (file < 0)
+        return errno;
+    struct succession_message line = load_command_line();
+    setenv(VARIABLE, number_of((size_t)file).text, 1);
+    bequest_keep_open(&bequest, true);
+    execv(runner->succession.program, (char *const *)(uintptr_t)line.words); // exec changes none of them
+    int error = errno;
+    bequest_keep_open(&bequest, false);
+    unsetenv(VARIABLE);
+    close(file);
+    succession_deinit_message(&line);
+    return error;
+}
+
+static void go(struct runner *runner)
+{
+    int error = journal_sync(&runner->journal, clock_wall_ms());
+    if (error && runner->processes.live_count)
+        refuse(runner, "its journal cannot be written: %s", strerror(-error));
+    else if (has_untied_run(&runner->processes))
+        refuse(runner, "on this system running jobs would die; try again when none runs");
+    else
+        refuse(runner, "%.500s does not start: %s", runner->succession.program, strerror(become(runner)));
+}
+
+// A thread has it in its hands, and would be ended halfway. The runner is woken when it is done.
+static bool awaits_start(const struct processes *processes)
+{
+    bool awaits = false;
+    for (size_t i = 0; i < processes->count; i++)
+        if (processes->items[i]->starting) {
+            starters_await(processes->items[i]->starting);
+            awaits = true;
+        }
+    return awaits;
+}
+
+void succession_tick(struct runner *runner, uint64_t now_ms)
+{
+    struct succession *succession = &runner->succession;
+    if (succession->asker < 0)
+        return;
+    if (runner->is_stopping)
+        refuse(runner, "it is being stopped");
+    else if (!succession->program && now_ms >= succession->until_ms)
+        hang_up(succession);
+    else if (!succession->program || runner->child.state != CHILD_DOWN)
+        return;
+    else if (!awaits_start(&runner->processes))
+        go(runner);
+    else if (now_ms >= succession->until_ms)
+        refuse(runner, "the command or directory of a job that is being started does not answer; cancel it");
+    else
+        succession->until_ms = MIN_OF(succession->until_ms, now_ms + SUCCESSION_START_MS);
+}
+
+// --- coming ------------------------------------------------------------------
+
+bool succession_is_heir(void)
+{
+    return getenv(VARIABLE) != NULL;
+}
+
+bool succession_inherit(struct runner *runner)
+{
+    const struct bequest bequest = bequest_of(runner);
+    struct buffer encoded = {0};
+    int file = atoi(getenv(VARIABLE));
+    unsetenv(VARIABLE);
+    runner->dir.path = base_copy_text(runner->options->directory);
+    bool is_read = file > STDERR_FILENO && file_read(file, SIZE_MAX - 1, &encoded) == 0 &&
+                   bequest_decode(buffer_view(&encoded), &bequest);
+    buffer_deinit(&encoded);
+    if (!is_read) {
+        notice_say(EFFECT_ERROR, "what the runner before left in $%s cannot be read", VARIABLE);
+        return false;
+    }
+    close(file);
+    bequest_keep_open(&bequest, false);
+    warden_renew(&runner->processes.house.warden, &runner->processes.house.tree);
+    runner->is_ready = true;    // a network process that cannot start is waited out, for jobs go on
+    runner->wants_sweep = true; // what the commands of conditions left behind
+    return true;
+}
+
+void succession_open(struct runner *runner)
+{
+    struct succession *succession = &runner->succession;
+    size_t count = runner->processes.live_count;
+    succession->listener = agent_dir_listen(&runner->dir, SUCCESSION_SOCKET, SOCK_SEQPACKET);
+    if (succession->listener < 0)
+        notice_say(EFFECT_WARNING, "`katydid restart` will not be heard: %s",
+                   strerror(-succession->listener));
+    if (succession->asker < 0)
+        return;
+    notice_say(EFFECT_INFO, "restarted with %s; %zu run%s on", runner->options->build, count,
+               count == 1 ? " goes" : "s go");
+    answer(succession, SUCCESSION_DONE, number_of(count).text);
+}
+
+void succession_close(struct runner *runner)
+{
+    hang_up(&runner->succession);
+    if (runner->succession.listener < 0)
+        return;
+    close(runner->succession.listener);
+    unlinkat(runner->dir.directory, SUCCESSION_SOCKET, 0);
+}

@@ -1,0 +1,67 @@
+// succession.h - another program takes the runner's place in the same process, and running commands go on.
+//
+// `katydid restart` is that program. It calls at DIR/runner/restart, where the network process cannot:
+//
+//   runner                                         the program that wants its place
+//   OFFER   forms of bequest.h, version of the  ->  judges whether it can go on from there
+//           store, build, command line
+//                                               <-  WISH  form, its own path
+//   stops the network process, waits for starts
+//   under way, writes the bequest, exec
+//   ANSWER  by the new runner, or why not       ->
+//
+// A message is one packet of words, each ended by a zero. This is how all versions meet, so words are only
+// ever added: at the end, and in the OFFER before the empty word that the command line follows.
+// Until the exec nothing is given up: after a refusal the runner goes on with a new network process.
+#ifndef NODE_IO_RUNNER_SUCCESSION_H
+#define NODE_IO_RUNNER_SUCCESSION_H
+
+#include "proto/base.h"
+
+#define SUCCESSION_SOCKET "runner/restart"
+#define SUCCESSION_DONE   "done"
+
+enum { SUCCESSION_OLDEST, SUCCESSION_NEWEST, SUCCESSION_STORE, SUCCESSION_BUILD, SUCCESSION_OFFER_COUNT };
+enum { SUCCESSION_FORM, SUCCESSION_PROGRAM, SUCCESSION_WISH_COUNT };
+// SUCCESSION_DONE and how many runs go on; or another word, and why not.
+enum { SUCCESSION_VERDICT, SUCCESSION_DETAIL, SUCCESSION_ANSWER_COUNT };
+
+enum {
+    SUCCESSION_SIZE_MAX = 64 * 1024,
+    SUCCESSION_WISH_MS = 30000, // for who called to say what it wants
+    SUCCESSION_START_MS = 1000, // for commands that are being started, once the network process is gone
+};
+
+struct succession_message {
+    char *text;         // owned
+    const char **words; // owned; into `text`, NULL behind the last
+    size_t count;
+};
+
+// False: nothing came, or the other side is gone. succession_deinit_message is needed either way.
+bool succession_receive(int socket, struct succession_message *ret_message) WARN_UNUSED;
+void succession_deinit_message(struct succession_message *message);
+void succession_send(int socket, const char *const *words, size_t count); // a failure shows at the answer
+
+struct runner;
+
+struct succession {
+    int listener, asker; // -1: none
+    char *program;       // owned; that was wished for. NULL: none yet
+    uint64_t until_ms;   // of what is waited for
+};
+
+// Was this process a runner before it was this program?
+bool succession_is_heir(void);
+// Takes over what that runner left. False, said in the log: it cannot be read, and all runs are lost.
+bool succession_inherit(struct runner *runner) WARN_UNUSED;
+// When the runner is ready: listens, and tells who asked for this runner that it is here.
+void succession_open(struct runner *runner);
+void succession_close(struct runner *runner);
+
+int succession_descriptor(const struct succession *succession); // to be polled for reading; -1: none
+void succession_read(struct runner *runner);
+// Does not return once the time has come, unless the exec fails.
+void succession_tick(struct runner *runner, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,158 @@
+# test_restart.py - another program takes the agent's place, and what runs does not notice.
+import os
+import shutil
+import signal
+import socket
+import subprocess
+
+import fleet
+import history
+import processes
+import story
+
+# A restart on a machine that is very busy may take longer than a start may be late.
+CATCH_UP = "none" if os.environ.get("KATYDID_FULL") == "1" else "all:1h"
+
+
+def lines_of(path):
+    if not os.path.exists(path):
+        return []
+    with open(path, encoding="ascii") as file:
+        return file.read().split()
+
+
+class Restart(story.Story):
+    def setUp(self):
+        self.one = self.fleet.first_node()
+        self.gate = self.fleet.path("gate")
+        self.until_gate = f"until [ -e {self.gate} ]; do sleep 0.05; done"
+
+    def open_gate(self):
+        with open(self.gate, "w", encoding="ascii"):
+            pass
+
+    def begin(self, name, shell, *options):
+        """A run of a new job on the first node, under way. Returns the file to which each start adds its pid."""
+        mark = self.fleet.path(f"{name}.starts")
+        self.one.add(name, "--every", "30d", "--node", "one", *options, "--shell", f"echo $$ >> {mark}; {shell}")
+        self.one.run("run", name)
+        fleet.wait_until(lambda: lines_of(mark), 30, f"{name} runs")
+        return mark
+
+    def ended(self, name):
+        return fleet.wait_until(lambda: self.one.ended(name), 60, f"{name} has ended")
+
+    def copy_program(self):
+        return shutil.copy(fleet.BINARY, self.fleet.path("katydid-next"))
+
+    def restart_as(self, program):
+        return subprocess.run([program, "--dir", self.one.directory, "restart"], capture_output=True, text=True,
+                              env=self.fleet.environment, check=False, timeout=120)
+
+    def test_there_and_back_nothing_is_missed_lost_doubled_or_begun_again(self):
+        two = self.fleet.join("two", self.one)
+        ticks, other = self.fleet.path("ticks"), self.copy_program()
+        self.one.add("tick", "--every", "1s", "--node", "one", "--busy", "allow",
+                     "--catch-up", CATCH_UP, "--shell", f"echo $KATYDID_DUE >> {ticks}")
+        mark = self.begin("count", f"i=0; until [ -e {self.gate} ]; do i=$((i+1)); echo out $i; echo err $i >&2; "
+                          "sleep 0.05; done; echo last $i; exit 7", "--success-codes", "7", "--memory-limit", "1G")
+        for program in (other, fleet.BINARY) * fleet.count(1, 25):
+            before = len(lines_of(ticks))
+            answer = self.restart_as(program)
+            self.assertRegex(answer.stdout, r"^restarted with \S+ in .*; \d runs? go(es)? on\n$", answer.stderr)
+            self.assertEqual("service install" in answer.stderr, program == other)
+            for pid in (self.one.runner, *filter(None, [self.one.find_warden()])):
+                self.assertEqual(processes.executable_of(pid), os.path.realpath(program))
+            fleet.wait_until(lambda: len(lines_of(ticks)) > before, 30, "the schedule goes on")
+        self.open_gate()
+        self.assertEqual([(row["outcome"], row["exit_code"], row["attempt"]) for row in self.ended("count")], [("ok", 7, 1)])
+        self.assertEqual(len(lines_of(mark)), 1)
+        self.assertEqual(len(two.runs("count", "--duplicates")), 0)
+        kept = self.one.run("logs", "count").stdout.splitlines()
+        count = int(next(line for line in kept if line.startswith("last")).split()[1])
+        for stream in ("out", "err"):
+            self.assertEqual([line for line in kept if line.startswith(stream)], [f"{stream} {i + 1}" for i in range(count)])
+        rows = self.one.runs("tick")
+        history.check_every_due_time_once(rows, 1000)
+        self.assertEqual(set(history.outcomes(rows)) - {"open"}, {"ok"})
+        self.assertEqual(len(set(lines_of(ticks))), len(lines_of(ticks)))
+
+    def test_an_inherited_run_is_limited_and_cancelled_and_dies_with_its_runner(self):
+        cancelled = self.begin("cancelled", "exec sleep 600")
+        doomed = self.begin("doomed", "ls /proc/$$/fd; exec sleep 600")
+        self.begin("limited", "exec sleep 600", "--time-limit", "2s")
+        self.one.run("restart")
+        self.one.run("cancel", "cancelled")
+        self.assertEqual(self.ended("cancelled")[0]["outcome"], "cancelled")
+        self.assertFalse(processes.is_running(int(lines_of(cancelled)[0])))
+        self.assertEqual(self.ended("limited")[0]["outcome"], "timeout")
+        self.begin("later", "ls /proc/$$/fd")
+        self.ended("later")
+        self.assertEqual(self.one.run("logs", "later").stdout.split(), ["0", "1", "2"])
+        self.assertIn("already runs", self.one.run("agent", status=fleet.FAILED).stderr)
+        self.assertTrue(processes.is_running(int(lines_of(doomed)[0])))
+        self.one.kill_runner()  # waits for the end of all
+
+    def test_a_file_that_changed_just_before_still_starts_its_job(self):
+        folder = self.fleet.path("in")
+        os.mkdir(folder)
+        self.one.add("ingest", "--file", folder, "--quiet-for", "1s", "--spread", "all", "--shell", "echo $KATYDID_FILE")
+        fleet.wait_until(lambda: any("inotify wd:" in note for pid in processes.children_of(self.one.runner)
+                                     if "watch-process" in processes.command_of(pid)
+                                     for note in processes.notes_on_open_files_of(pid)), 30, "it is watched")
+        with open(f"{folder}/a", "w", encoding="ascii"):
+            pass
+        self.one.run("restart")
+        self.ended("ingest")
+        self.assertEqual(self.one.run("logs", "ingest").stdout, f"{folder}/a\n")
+
+    def test_a_program_that_does_not_start_costs_nothing(self):
+        mark = self.begin("slow", self.until_gate)
+        broken = self.fleet.path("broken")
+        with open(broken, "wb") as file:
+            file.write(b"no program")
+        os.chmod(broken, 0o755)
+        for form, program, why in (("1", broken, b"does not start"), ("999", fleet.BINARY, b"form 999")):
+            with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as call:
+                call.connect(f"{self.one.directory}/runner/restart")
+                call.recv(65536)
+                call.send(f"{form}\0{program}\0".encode())
+                self.assertRegex(call.recv(65536), b"^refused\0.*" + why)
+        self.open_gate()
+        self.assertEqual((self.ended("slow")[0]["outcome"], len(lines_of(mark))), ("ok", 1))
+
+    def test_versions_that_cannot_follow_each_other_say_so(self):
+        """The test calls as an agent of other years would."""
+        path = f"{self.one.directory}/runner/restart"
+        os.unlink(path)
+        self.assertRegex(self.one.run("restart", status=fleet.FAILED).stderr, r"^.*cannot hand its jobs over.*\n$")
+        with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
+            listener.bind(path)
+            listener.listen()
+            for offer, why in (("998 999 1 9.0  katydid agent", "too far apart"),
+                               ("1 999 999 9.0 more  katydid agent", "cannot read"),
+                               ("1 999 1 9.0 more  katydid agent --warp", "does not take it")):
+                asking = subprocess.Popen(self.one.command("restart"), stderr=subprocess.PIPE, text=True,
+                                          env=self.fleet.environment)
+                with listener.accept()[0] as call:
+                    call.send(offer.replace(" ", "\0").encode() + b"\0")
+                    self.assertEqual(call.recv(65536), b"", "it wishes for nothing")
+                self.assertRegex(asking.communicate()[1], why + ".*nothing was changed")
+                self.assertEqual(asking.returncode, fleet.FAILED)
+
+    def test_sighup_changes_nothing_and_sigusr1_stops_when_no_job_runs(self):
+        self.begin("slow", self.until_gate)
+        os.killpg(self.one.runner, signal.SIGHUP)
+        processes.send(self.one.runner, signal.SIGUSR1)
+        fleet.wait_until(lambda: "stopping when no job runs" in self.one.log_text(), 30, "it says what it waits for")
+        self.assertIn("SIGHUP: the agent goes on", self.one.log_text())
+        self.one.add("short", "--every", "30d", "--", "true")
+        self.one.run("run", "short", "--wait")
+        self.open_gate()
+        fleet.wait_until(lambda: self.one.agent.poll() == 0, 30, "it stops")
+        self.one.start()
+        self.assertEqual([(row["outcome"], row["attempt"]) for row in self.ended("slow")], [("ok", 1)])
+
+
+if __name__ == "__main__":
+    story.main()
