@@ -12,6 +12,7 @@ const char *const definition_outcomes[] = {"ok", "not-ok", "any"};
 const char *const definition_catch_ups[] = {"last", "none", "all"};
 const char *const definition_file_changes[] = {"create", "change", "remove", "move"};
 const char *const definition_member_changes[] = {"join", "leave", "dead"};
+const char *const definition_subjects[] = {"jobs", "machines"};
 
 const char *definition_file_change_text(enum definition_file_change change)
 {
@@ -77,6 +78,9 @@ static void definition_check_kind(struct codec *codec, const struct definition_t
     case DEFINITION_MEMBER:
         codec_check(codec, trigger->changes && trigger->changes <= DEFINITION_MEMBER_ALL);
         break;
+    case DEFINITION_NEWS:
+        codec_check(codec, trigger->changes && trigger->changes <= DEFINITION_OF_ALL);
+        break;
     case DEFINITION_FILE:
         codec_check(codec, trigger->changes && trigger->changes <= DEFINITION_FILE_ALL);
         codec_check(codec, definition_is_path(trigger->path));
@@ -103,7 +107,7 @@ static void definition_check_trigger(struct codec *codec, void *out)
 }
 
 static const struct codec_field TRIGGER_FIELDS[] = {
-    CODEC_NUMBER(1, struct definition_trigger, kind, DEFINITION_CRON, DEFINITION_FILE),
+    CODEC_NUMBER(1, struct definition_trigger, kind, DEFINITION_CRON, DEFINITION_NEWS),
     CODEC_TEXT_OR_NULL(2, struct definition_trigger, expression, LIMIT_TEXT_SIZE_MAX),
     CODEC_SPAN(3, struct definition_trigger, period_ms),
     CODEC_INSTANT(4, struct definition_trigger, anchor_ms),
@@ -300,6 +304,12 @@ uint32_t definition_parallel_count(const struct definition *definition)
     if (definition->max_parallel)
         return definition->max_parallel;
     return definition->busy == DEFINITION_BUSY_ALLOW ? LIMIT_PARALLEL_COUNT_MAX : 1;
+}
+
+const char *definition_channel_name(const char *job)
+{
+    static const char PREFIX[] = DEFINITION_CHANNELS "/";
+    return strncmp(job, PREFIX, strlen(PREFIX)) == 0 ? job + strlen(PREFIX) : NULL;
 }
 
 void definition_set_version(struct definition *definition, const struct definition *of)

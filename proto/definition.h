@@ -21,6 +21,7 @@ enum definition_trigger_kind {
     DEFINITION_BOOT,
     DEFINITION_MEMBER,
     DEFINITION_FILE,
+    DEFINITION_NEWS,
 };
 enum definition_from { DEFINITION_FROM_OPERATORS, DEFINITION_FROM_NODES, DEFINITION_FROM_ANY };
 enum definition_outcome { DEFINITION_OUTCOME_OK, DEFINITION_OUTCOME_NOT_OK, DEFINITION_OUTCOME_ANY };
@@ -38,6 +39,7 @@ enum definition_member_change {
     DEFINITION_MEMBER_DEAD = 4,
     DEFINITION_MEMBER_ALL = 7,
 };
+enum definition_subject { DEFINITION_OF_JOBS = 1, DEFINITION_OF_MACHINES = 2, DEFINITION_OF_ALL = 3 };
 enum definition_catch_up { DEFINITION_CATCH_UP_LAST, DEFINITION_CATCH_UP_NONE, DEFINITION_CATCH_UP_ALL };
 enum definition_guarantee { DEFINITION_AT_LEAST_ONCE, DEFINITION_AT_MOST_ONCE };
 
@@ -48,14 +50,18 @@ enum {
     DEFINITION_CATCH_UP_COUNT = 3,
     DEFINITION_FILE_CHANGE_COUNT = 4,
     DEFINITION_MEMBER_CHANGE_COUNT = 3,
+    DEFINITION_SUBJECT_COUNT = 2,
 };
 extern const char *const definition_from_words[DEFINITION_FROM_COUNT];
 extern const char *const definition_outcomes[DEFINITION_OUTCOME_COUNT];
 extern const char *const definition_catch_ups[DEFINITION_CATCH_UP_COUNT];
 extern const char *const definition_file_changes[DEFINITION_FILE_CHANGE_COUNT];
 extern const char *const definition_member_changes[DEFINITION_MEMBER_CHANGE_COUNT];
+extern const char *const definition_subjects[DEFINITION_SUBJECT_COUNT];
 // The word for one bit of a file change.
 const char *definition_file_change_text(enum definition_file_change change);
+
+#define DEFINITION_CHANNELS "notify" // the namespace of the jobs that `katydid notify` makes
 
 #define DEFINITION_TIME_LIMIT_MS_DEFAULT (24LL * 3600 * 1000)
 #define DEFINITION_TIME_LIMIT_MS_NONE    LIMIT_PERIOD_MS_MAX // ten years: `time_limit: none`
@@ -81,13 +87,13 @@ struct definition_trigger {
     uint64_t quiet_ms;         // event, file: fires once nothing more came for so long
     uint64_t throttle_ms;      // event, file: at most one run in so long
     const char *path;          // file, absolute
-    uint32_t changes;          // file, member: bits, at least one
-    const char *const *jobs;   // after: patterns of "namespace/name", distinct
+    uint32_t changes;          // file, member, news: bits, at least one
+    const char *const *jobs;   // after, news: patterns of "namespace/name", distinct
     size_t job_count;
     bool all;                        // after: once all of them have ended; false: each time one has
     bool latest;                     // after all: whatever their due times; false: for the same one
     enum definition_outcome outcome; // after
-    uint64_t delay_ms;               // boot: so long after it
+    uint64_t delay_ms;               // boot: so long after it; news: what is away or blocked for so long
 };
 
 struct definition_pair {
@@ -187,6 +193,9 @@ void definition_encode(const struct definition *definition, struct buffer *out);
 void definition_note_needs(struct definition *definition, bool has_extended_expression);
 const char *definition_find_unmet_need(const struct definition *definition); // NULL: this build has all
 uint32_t definition_parallel_count(const struct definition *definition); // of its runs on one node, at most
+
+// "phone" of the job "notify/phone"; NULL: it is of another namespace.
+const char *definition_channel_name(const char *job);
 
 // Copies life, versions, stamps and base: all but the specification.
 void definition_set_version(struct definition *definition, const struct definition *of);

@@ -495,3 +495,36 @@ void message_told_encode(const struct message_told *in, struct buffer *out)
     struct wire wire = wire_writing(out);
     told(&wire, NULL, (struct message_told *)(uintptr_t)in); // writing only reads
 }
+
+// ---- how jobs fare ----
+
+static void health(struct wire *wire, struct arena *arena, void *item)
+{
+    struct message_health *health = item;
+    (void)arena;
+    job_name(wire, health->job);
+    WIRE_NUMBER(wire, health->life, 8);
+    WIRE_NUMBER(wire, health->bad_ms, 8);
+    WIRE_NUMBER(wire, health->good_ms, 8);
+    WIRE_NUMBER(wire, health->status, 1);
+    wire_check(wire, health->bad_ms >= 0 && health->bad_ms <= LIMIT_WALL_MS_MAX);
+    wire_check(wire, health->good_ms >= 0 && health->good_ms <= LIMIT_WALL_MS_MAX);
+    wire_check(wire, health->status < LEDGER_OK && !health->status == !health->bad_ms);
+}
+
+int message_healths_decode(struct bytes body, struct arena *arena, struct message_healths *ret)
+{
+    struct wire wire = wire_reading(body);
+    struct message_healths read = {0};
+    pass_list(&wire, arena,
+              &(struct list)LIST(read.items, read.count, 4 + 3 * 8 + 1, MESSAGE_LIST_MAX, health));
+    if (!wire_is_done(&wire))
+        return MESSAGE_MALFORMED;
+    *ret = read;
+    return 0;
+}
+
+size_t message_healths_encode(const struct message_health *items, size_t count, struct buffer *out)
+{
+    return write_list(out, &(struct list)LIST(items, count, 0, 0, health));
+}

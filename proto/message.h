@@ -36,6 +36,8 @@ enum message_type {
     MESSAGE_TELL,    // between the owner of a job and the executor of one attempt at it
     MESSAGE_PERMITS = 22, // all that I hold and want of a group (proto/permit_list.h)
     MESSAGE_PERMITTED,    // what the owner of the group says to that
+    MESSAGE_HEALTH,       // how jobs fare that I see to, for the channels that you own
+    MESSAGE_HEALTH_WANT,  // the same layout, of which the names count: tell me that of these
 };
 
 enum {
@@ -219,6 +221,20 @@ struct message_latest { // how a job went last
     enum ledger_status status;
     const char *trouble; // that only who sees to it knows of; in the arena; "": none
 };
+
+struct message_health { // of one job; times as in node/core/cause/health.h
+    char job[NAME_JOB_ROOM];
+    uint64_t life;
+    int64_t bad_ms, good_ms;
+    enum ledger_status status; // of what went wrong last
+};
+struct message_healths {
+    struct message_health *items; // in the arena
+    size_t count;
+};
+int message_healths_decode(struct bytes body, struct arena *arena, struct message_healths *ret) WARN_UNUSED;
+// Writes as many as one message takes, at least one; returns how many.
+size_t message_healths_encode(const struct message_health *items, size_t count, struct buffer *out);
 
 struct message_told {
     uint64_t number;

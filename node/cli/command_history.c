@@ -47,6 +47,16 @@ static const struct command_option OWNER[] = {
     {"without", "NODE", true, "as if this node were not there"},
 };
 
+static const struct command_option NOTIFY[] = {
+    {"about", "jobs|machines", false, "only of these (default both)"},
+    {"job", "JOB", true, "of jobs only this one; * and ? stand for any, as in night/*"},
+    {"after", "DUR", false, "how long a machine is away, or a job blocked, until it is told (default 10m)"},
+    {"every", "DUR", false, "how often heartbeat:URL beats (default 5m)"},
+    {"where", "K=V", true, "only machines with this label send (default any)"},
+    {"node", "NAME", false, "only this machine sends"},
+    {"no-test", NULL, false, "send no test"},
+};
+
 static const struct command COMMANDS[] = {
     {
         .name = "runs",
@@ -95,6 +105,15 @@ static const struct command COMMANDS[] = {
         .example = "why backup \"sun 02:30\"",
         COMMAND_OPTIONS(WHY),
         .run = commands_why,
+    },
+    {
+        .name = "notify",
+        .arguments = {"[add NAME TO|test NAME|rm NAME]", 0, 3},
+        .help = "be told when a job fails or a machine is away; TO is a URL, mailto:, smtp://, slack:, "
+                "heartbeat:, exec: or file:",
+        .example = "notify add phone https://ntfy.sh/our-house-x7",
+        COMMAND_OPTIONS(NOTIFY),
+        .run = commands_notify,
     },
     {
         .name = "next",

@@ -51,6 +51,7 @@
 #include "node/core/transport/links.h"
 #include "node/core/transport/peers.h"
 #include "node/core/transport/sync.h"
+#include "node/core/trigger/bulletin.h"
 #include "node/core/trigger/dependency_trigger.h"
 #include "node/core/trigger/orders.h"
 #include "node/core/trigger/triggers.h"
@@ -125,6 +126,7 @@ void core_free(struct core *core)
     free(core->schedule.readings);
     answers_deinit(&core->answers);
     ends_deinit(&core->causes.ends);
+    health_deinit(&core->causes.health);
     owners_deinit(&core->jobs.owners);
     jobs_deinit(&core->jobs);
     groups_deinit(&core->groups);
@@ -367,6 +369,7 @@ static void write_cursors(struct core *core, struct job *job)
 static void keep_job(struct core *core, struct job *job)
 {
     takeover_keep_job(&core->takeovers, job);
+    bulletin_keep_job(&core->schedule, job);
     triggers_look(&core->schedule, job);
     known_forget(&job->known, core->self.wall_ms - CORE_KNOWN_KEEP_MS, CORE_KNOWN_KEEP_COUNT);
     core->house.known_count += job->known.count;
@@ -391,6 +394,7 @@ static void keep_jobs(struct core *core)
     while (left > end)
         keep_job(core, core->jobs.items[--left]);
     core->house.left_count = left;
+    bulletin_send(&core->schedule);
     if (!left)
         core->jobs.known_count = core->house.known_count;
 }
@@ -411,6 +415,7 @@ static void keep_house(struct core *core)
     emissions_keep_house(&core->causes);
     comings_keep_house(&core->causes);
     triggers_keep_house(&core->schedule);
+    bulletin_keep_house(&core->schedule);
     provisional_tick(&core->ledger);
     twin_tick(core);
     past_tick(&core->intake);
@@ -431,7 +436,7 @@ static void row_read(struct core *core, uint64_t query, const struct event_row *
         load_row(core, row);
     else if (!anti_entropy_row(&core->ledger, query, row) && !takeover_row(&core->takeovers, query, row) &&
              !ask_row(&core->intake, query, row) && !run_events_row(&core->schedule, query, row) &&
-             !self_pause_row(&core->schedule, query, row))
+             !self_pause_row(&core->schedule, query, row) && !bulletin_row(&core->schedule, query, row))
         api_row(&core->api, query, row, &core->self.id);
 }
 
@@ -441,7 +446,7 @@ static void rows_read(struct core *core, uint64_t query, bool failed, bool more)
         if (!anti_entropy_rows_done(&core->ledger, query, more) &&
             !takeover_rows_done(&core->takeovers, query) && !ask_rows_done(&core->intake, query, failed) &&
             !run_events_rows_done(&core->schedule, query, more) &&
-            !self_pause_rows_done(&core->schedule, query))
+            !self_pause_rows_done(&core->schedule, query) && !bulletin_rows_done(&core->schedule, query))
             api_rows_done(&core->api, query, failed);
         return;
     }

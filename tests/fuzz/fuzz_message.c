@@ -6,6 +6,19 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+static void try_healths(struct bytes input)
+{
+    struct arena arena = {0};
+    struct message_healths list;
+    struct buffer again = {0};
+    if (message_healths_decode(input, &arena, &list) == 0) {
+        size_t written = message_healths_encode(list.items, list.count, &again);
+        assert(written < list.count || bytes_equal(buffer_view(&again), input));
+    }
+    buffer_deinit(&again);
+    arena_deinit(&arena);
+}
+
 static void try_permits(struct bytes input)
 {
     struct permit_list list;
@@ -74,6 +87,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         size_t written = message_taken_encode(taken.jobs, taken.count, &again);
         assert(written < taken.count || bytes_equal(buffer_view(&again), input));
     }
+    try_healths(input);
     try_permits(input);
     try_tell(input);
     buffer_deinit(&again);

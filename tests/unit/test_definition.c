@@ -318,7 +318,8 @@ static void triggers_say_what_their_kind_needs(void **state)
     assert_false(trigger_is_accepted(
         (struct definition_trigger){.kind = DEFINITION_FILE, .changes = 1, .path = "srv"}));
     assert_false(trigger_is_accepted((struct definition_trigger){.kind = (enum definition_trigger_kind)0}));
-    assert_false(trigger_is_accepted((struct definition_trigger){.kind = DEFINITION_FILE + 1}));
+    assert_false(trigger_is_accepted((struct definition_trigger){.kind = DEFINITION_NEWS + 1}));
+    assert_false(trigger_is_accepted((struct definition_trigger){.kind = DEFINITION_NEWS}));
 }
 
 static void jobs_before_this_one_are_patterns_and_distinct(void **state)

@@ -12,6 +12,7 @@
 #include "crdt/stamp.h"
 #include "node/core/cause/boot.h"
 #include "node/core/cause/member_change.h"
+#include "node/core/cause/news.h"
 #include "node/io/clock.h"
 #include "tests/unit/support_attack.h"
 
@@ -308,6 +309,20 @@ static void a_change_of_members_the_job_does_not_wait_for(void **state)
     support_attack_denied(runner, &start, 5, "has started here before");
 }
 
+// --- news --------------------------------------------------------------------
+
+static void what_is_no_news_or_was_told_before(void **state)
+{
+    struct support_runner *runner = *state;
+    struct definition_trigger trigger = {.kind = DEFINITION_NEWS, .changes = DEFINITION_OF_ALL};
+    struct frame_start start = define_event(runner, &trigger);
+    start.cause_record = (struct hash){{1}};
+    support_attack_denied(runner, &start, 4, "no news");
+    start.cause_record = news_encode(&(struct news){.kind = NEWS_BEGAN, .at_ms = 1});
+    support_attack_started(runner, &start);
+    support_attack_denied(runner, &start, 5, "has started here before");
+}
+
 int main(int argc, char **argv)
 {
     if (support_runner_relay(argc, argv))
@@ -326,6 +341,7 @@ int main(int argc, char **argv)
         TEST(more_events_than_an_hour_may_have),
         TEST(the_shards_of_an_event_count_as_one_start),
         TEST(a_change_of_members_the_job_does_not_wait_for),
+        TEST(what_is_no_news_or_was_told_before),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

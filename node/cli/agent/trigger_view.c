@@ -110,6 +110,11 @@ json_t *trigger_view_document(const struct definition_trigger *trigger)
         json_object_set_new(object, "member", document_bits(trigger->changes, definition_member_changes));
         add_nodes(object, trigger);
         break;
+    case DEFINITION_NEWS:
+        json_object_set_new(object, "news", document_bits(trigger->changes, definition_subjects));
+        json_object_set_new(object, "jobs", document_texts(trigger->jobs, trigger->job_count));
+        json_object_set_new(object, "after_ms", document_number(trigger->delay_ms));
+        break;
     case DEFINITION_FILE:
         json_object_set_new(object, "file", document_text(trigger->path));
         if (trigger->name)
@@ -180,6 +185,20 @@ static void explain_member(const struct definition_trigger *trigger, struct phra
     add_bits(phrase, trigger->changes, CHANGES, COUNT_OF(CHANGES));
 }
 
+static void explain_news(const struct definition_trigger *trigger, struct phrase *phrase)
+{
+    if (trigger->changes & DEFINITION_OF_JOBS) {
+        phrase_add(phrase, "jobs");
+        for (size_t i = 0; i < trigger->job_count; i++)
+            phrase_add(phrase, "%s%s", i ? ", " : " ", name_short_job(trigger->jobs[i]));
+        phrase_add(phrase, " that fail, miss or are blocked");
+    }
+    if (trigger->changes & DEFINITION_OF_MACHINES) {
+        phrase_add(phrase, "%smachines away", trigger->changes & DEFINITION_OF_JOBS ? "; " : "");
+        add_duration(phrase, " for ", trigger->delay_ms);
+    }
+}
+
 static void explain_file(const struct definition_trigger *trigger, struct phrase *phrase)
 {
     static const char *const CHANGES[] = {"created", "changed", "removed", "moved"};
@@ -232,6 +251,9 @@ void trigger_view_explain(const struct definition *definition, size_t index, con
         return;
     case DEFINITION_MEMBER:
         explain_member(trigger, &phrase);
+        return;
+    case DEFINITION_NEWS:
+        explain_news(trigger, &phrase);
         return;
     case DEFINITION_FILE:
         explain_file(trigger, &phrase);

@@ -11,6 +11,7 @@
 #include "node/cli/agent/session.h"
 #include "node/cli/command_line.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/run.h"
 #include "node/cli/job/preview.h"
 #include "node/cli/output/part_rows.h"
 #include "node/cli/output/print.h"
@@ -52,6 +53,12 @@ static int put_order(struct session *session, struct order *order, struct record
     order->stamp = sign_stamp(&session->signer);
     *ret_id = sign_order(&session->signer, order, session_add(session));
     return session_put(session);
+}
+
+int run_order(struct session *session, uint64_t within_ms, struct record_id *ret_id)
+{
+    struct order order = new_order(ORDER_RUN, &session->view, within_ms);
+    return put_order(session, &order, ret_id);
 }
 
 // ---- run --from --until: the due times of a past range, anew ----

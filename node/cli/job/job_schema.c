@@ -331,6 +331,7 @@ static const struct {
     {"after", .read = job_trigger_after, .is_own = true, .is_each = true},
     {"boot", .read = job_trigger_boot, .is_own = true},
     {"member", .read = job_trigger_member, .is_own = true},
+    {"news", .read = job_trigger_news, .is_own = true},
     {"catch_up", .read = read_catch_up},
     {"not_before", .read = read_not_before},
     {"not_after", .read = read_not_after},

@@ -7,6 +7,7 @@
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/shorthand.h"
 #include "node/core/calendar/trigger_error.h"
+#include "node/core/cause/news.h"
 
 enum {
     PHASE_SPAN_MS = 60 * 1000,
@@ -18,7 +19,7 @@ const char *job_trigger_name(enum definition_trigger_kind kind)
     static const char *const NAMES[] = {
         [DEFINITION_CRON] = "cron",     [DEFINITION_EVERY] = "every", [DEFINITION_AT] = "at",
         [DEFINITION_EVENT] = "event",   [DEFINITION_AFTER] = "after", [DEFINITION_BOOT] = "boot",
-        [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file"};
+        [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",   [DEFINITION_NEWS] = "news"};
     return NAMES[kind];
 }
 
@@ -333,4 +334,20 @@ bool job_trigger_file(struct job_reading *reading, const struct job_file_node *n
            (!changes || read_bits(reading, changes, definition_file_changes, DEFINITION_FILE_CHANGE_COUNT,
                                   &trigger.changes)) &&
            read_rate(reading, node, &trigger) && add_trigger(reading, node, trigger);
+}
+
+// `jobs`, [jobs, machines], or {on: [jobs, machines], jobs: [backup, "night/*"], after: 10m}.
+bool job_trigger_news(struct job_reading *reading, const struct job_file_node *node)
+{
+    static const char *const KEYS[] = {"on", "jobs", "after"};
+    struct definition_trigger trigger = {
+        .kind = DEFINITION_NEWS, .changes = DEFINITION_OF_ALL, .delay_ms = NEWS_PATIENCE_MS_DEFAULT};
+    const struct job_file_node *subjects = node->kind == JOB_FILE_MAP ? job_file_find(node, "on") : node;
+    const struct job_file_node *jobs = job_file_find(node, "jobs"), *after = job_file_find(node, "after");
+    return job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)) &&
+           (!subjects ||
+            read_bits(reading, subjects, definition_subjects, DEFINITION_SUBJECT_COUNT, &trigger.changes)) &&
+           (!jobs || read_upstream(reading, jobs, &trigger)) &&
+           (!after || job_value_duration(&reading->value, after, &trigger.delay_ms)) &&
+           add_trigger(reading, node, trigger);
 }

@@ -5,7 +5,7 @@
 #include "node/cli/job/job_reading.h"
 
 job_reading_key job_trigger_cron, job_trigger_every, job_trigger_at, job_trigger_expires, job_trigger_event,
-    job_trigger_after, job_trigger_boot, job_trigger_member, job_trigger_file;
+    job_trigger_after, job_trigger_boot, job_trigger_member, job_trigger_file, job_trigger_news;
 
 // Refuses a trigger at the column that its parser names. Options have no lines, so there it is spelled out.
 bool job_trigger_refuse(struct job_reading *reading, struct job_file_place place,

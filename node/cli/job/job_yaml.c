@@ -101,6 +101,18 @@ static void add_member(struct buffer *out, const struct definition_trigger *trig
     buffer_add_text(out, "}");
 }
 
+static void add_news(struct buffer *out, const struct definition_trigger *trigger)
+{
+    size_t shown = 0;
+    yaml_writer_bits_entry(out, &shown, trigger->changes, definition_subjects);
+    if (trigger->job_count) {
+        yaml_writer_entry(out, &shown, "jobs");
+        yaml_writer_values(out, trigger->jobs, trigger->job_count);
+    }
+    yaml_writer_span_entry(out, &shown, "after", trigger->delay_ms);
+    buffer_add_text(out, "}");
+}
+
 // All triggers of one kind: one, or a list of them.
 static void add_triggers(struct buffer *out, const struct definition *definition,
                          enum definition_trigger_kind kind)
@@ -108,7 +120,7 @@ static void add_triggers(struct buffer *out, const struct definition *definition
     static void (*const PRINT[])(struct buffer *, const struct definition_trigger *) = {
         [DEFINITION_CRON] = add_expression, [DEFINITION_EVERY] = add_period, [DEFINITION_EVENT] = add_event,
         [DEFINITION_AFTER] = add_after,     [DEFINITION_BOOT] = add_boot,    [DEFINITION_MEMBER] = add_member,
-        [DEFINITION_FILE] = add_file,
+        [DEFINITION_FILE] = add_file,       [DEFINITION_NEWS] = add_news,
     };
     size_t count = due_count_kind(definition, kind), shown = 0;
     if (!count)
@@ -176,7 +188,7 @@ static void add_schedule(struct buffer *out, const struct definition *definition
     add_triggers(out, definition, DEFINITION_CRON);
     add_triggers(out, definition, DEFINITION_EVERY);
     add_instants(out, definition);
-    for (int kind = DEFINITION_EVENT; kind <= DEFINITION_FILE; kind++)
+    for (int kind = DEFINITION_EVENT; kind <= DEFINITION_NEWS; kind++)
         add_triggers(out, definition, (enum definition_trigger_kind)kind);
     yaml_writer_text(out, "zone", definition->zone);
     job_plain_print(out, definition, JOB_PLAIN_WHEN);

@@ -17,6 +17,7 @@
 #include "node/core/transport/discovery.h"
 #include "proto/address.h"
 #include "proto/bytes.h"
+#include "proto/definition.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
 #include "proto/member.h"
@@ -274,8 +275,13 @@ static void find_failures(const struct api *api, uint64_t asked_ms, struct found
         if (!job->row || job->is_paused || jobs_complaint(api->jobs, job) || !(is_told || is_own))
             continue;
         const char *name = name_short_job(job->name);
-        add_problem(found, "job %s: %s; `katydid why %s`", name,
-                    ledger_status_text(is_own ? job->last.status : job->told.status), name);
+        const char *outcome = ledger_status_text(is_own ? job->last.status : job->told.status);
+        const char *channel = definition_channel_name(job->name);
+        if (channel)
+            add_problem(found, "channel %s cannot send: %s; `katydid notify test %s`", channel, outcome,
+                        channel);
+        else
+            add_problem(found, "job %s: %s; `katydid why %s`", name, outcome, name);
     }
 }
 

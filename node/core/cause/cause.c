@@ -6,6 +6,7 @@
 #include "node/core/cause/comings.h"
 #include "node/core/cause/emissions.h"
 #include "node/core/cause/ends.h"
+#include "node/core/cause/news.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/self/self.h"
@@ -94,7 +95,8 @@ const char *cause_bars(const struct causes *causes, const struct job *job, const
     if (!known_has_happened(key))
         return NULL;
     enum definition_trigger_kind kind = cause_trigger_kind(causes, job, key->trigger);
-    bool is_judged_now = kind == DEFINITION_BOOT || kind == DEFINITION_FILE || kind == DEFINITION_MEMBER;
+    bool is_judged_now = kind == DEFINITION_BOOT || kind == DEFINITION_FILE || kind == DEFINITION_MEMBER ||
+                         kind == DEFINITION_NEWS;
     return is_judged_now ? blackout_reason(job, key->trigger, causes->self->wall_ms) : NULL;
 }
 
@@ -117,6 +119,9 @@ void cause_tell(const struct causes *causes, const struct job *job, const struct
     case DEFINITION_AFTER:
         snprintf(out, CAUSE_TEXT_ROOM, "after ");
         ends_tell(causes, job, key, out + strlen(out), CAUSE_TEXT_ROOM - strlen(out));
+        return;
+    case DEFINITION_NEWS:
+        snprintf(out, CAUSE_TEXT_ROOM, "%s", news_text(&key->cause));
         return;
     default:
         snprintf(out, CAUSE_TEXT_ROOM, "what happened");

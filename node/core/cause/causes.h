@@ -4,6 +4,7 @@
 //   emissions  an operator or a node emitted an event  (emissions.h)
 //   comings    a node came, left or died               (comings.h)
 //   ends       another job ended                       (ends.h)
+//   health     a job went wrong, or is well again      (health.h)
 //
 // What jobs make of it is in trigger/triggers.h. Files are watched by the runner, which says when one
 // changed.
@@ -14,6 +15,7 @@
 #include "node/core/cause/comings.h"
 #include "node/core/cause/emissions.h"
 #include "node/core/cause/ends.h"
+#include "node/core/cause/health.h"
 #include "proto/bytes.h"
 
 struct fleet;
@@ -37,6 +39,7 @@ struct causes {
     struct emissions emissions;
     struct comings comings;
     struct ends ends;
+    struct health health;
 };
 
 void causes_load(struct causes *causes, struct bytes boot_done); // the row of meta "boot"

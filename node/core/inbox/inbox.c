@@ -21,6 +21,7 @@
 #include "node/core/transport/links.h"
 #include "node/core/transport/peers.h"
 #include "node/core/transport/sync.h"
+#include "node/core/trigger/bulletin.h"
 #include "proto/caller.h"
 
 #include <string.h>
@@ -175,6 +176,9 @@ static bool hand_on(struct core *core, const struct node_id *from, uint8_t type,
     case MESSAGE_PERMITS:
     case MESSAGE_PERMITTED:
         return groups_received(&core->groups, from, (enum message_type)type, body);
+    case MESSAGE_HEALTH:
+    case MESSAGE_HEALTH_WANT:
+        return bulletin_received(&core->schedule, from, (enum message_type)type, body);
     case MESSAGE_TWIN:
         break;
     }

@@ -174,13 +174,14 @@ static bool needs_clock(const struct definition *definition)
     return needs;
 }
 
-// Who comes after others is known in cause/ends.h.
+// Who comes after others is known in cause/ends.h, who waits for news in cause/health.h.
 static void follow_ends(struct intake *intake, struct job *job, const struct definition *definition)
 {
     bool follows = definition && due_count_kind(definition, DEFINITION_AFTER);
     intake->causes->ends.is_stale |= follows || job->follows;
     job->follows = follows;
     job->is_hook = definition && upstream_is_hook(definition);
+    health_follow(intake->causes, job, definition && due_count_kind(definition, DEFINITION_NEWS));
 }
 
 // What runs of the life before holds nothing up here. But a life comes back when whoever ended it is revoked.
@@ -218,6 +219,7 @@ static void follow_definition(struct intake *intake, struct job *job, struct tab
         job->estimate = (struct estimate){0};
         job->awaits_boot = false;
         job->ends_seen = 0;
+        job->health = (struct jobs_health){0};
         job->life = row->life;
         job->live = count_live(intake->runs, job);
         takeover_remember(intake->takeovers, job);

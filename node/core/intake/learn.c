@@ -7,6 +7,7 @@
 #include "gossip/members.h"
 #include "node/core/calendar/due.h"
 #include "node/core/cause/ends.h"
+#include "node/core/cause/health.h"
 #include "node/core/event.h"
 #include "node/core/intake/intake.h"
 #include "node/core/intake/past.h"
@@ -321,8 +322,10 @@ void learn_row(struct intake *intake, const struct event_row *row)
     if (!is_of_disk && (!counts(intake, &row->signer) || !is_near(intake, row_last_due_ms(row))))
         return;
     past_learn(intake, row);
-    if (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_VERDICT)
+    if (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_VERDICT) {
         ends_note(intake->causes, row);
+        health_note(intake->causes, row);
+    }
     const struct ledger_occurrence *of = row_occurrence(row);
     struct job *job = of ? job_of(intake, of, &row->signer) : NULL;
     if (row->kind == EVENT_ROW_CURSOR)

@@ -100,6 +100,14 @@ struct jobs_last {  // how it went last
     enum ledger_status status;
 };
 
+struct jobs_health {         // see cause/health.h
+    int64_t bad_ms, good_ms; // 0: nothing is known to have gone wrong, or well
+    uint8_t status;          // enum ledger_status, of what went wrong last
+    uint8_t wait_s;          // until that is said: more may be on its way
+    bool is_unsaid;          // it has changed since channels were told
+    bool is_asked, is_read;  // what the disk knows of it
+};
+
 struct job {          // small fields stand together, in eights of bytes
     const char *name; // "namespace/name"; behind this struct
     uint64_t life;
@@ -121,6 +129,7 @@ struct job {          // small fields stand together, in eights of bytes
     bool waits;              // some trigger of it waits for something to happen
     bool follows;            // some trigger of it comes after other jobs (cause/ends.h)
     bool is_hook;            // and one after everybody (cause/upstream.h)
+    bool is_channel;         // some trigger of it waits for news (trigger/news_trigger.h)
     bool awaits_boot;        // for this boot of the machine (trigger/triggers.h)
     bool needs_clock;        // it goes by the calendar: owned only where the clock is trusted
     uint32_t zone_tag;       // and where its time zone is known (proto/member.h); 0: it needs none
@@ -159,6 +168,7 @@ struct job {          // small fields stand together, in eights of bytes
     struct jobs_last told; // by whoever sees to it, when somebody here asked
     char *told_trouble;    // owned; with it; NULL: none
     uint64_t told_ms;      // monotonic
+    struct jobs_health health;
 };
 
 struct jobs {

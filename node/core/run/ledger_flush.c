@@ -1,6 +1,7 @@
 #include "node/core/run/ledger_flush.h"
 
 #include "node/core/cause/ends.h"
+#include "node/core/cause/health.h"
 #include "node/core/client/answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
@@ -82,6 +83,7 @@ static void tell_followers(struct runs *runs, const struct batch *batch, const s
     for (size_t i = 0; i < batch->items.count; i++) {
         row_list_get(&batch->items, i, &row);
         ends_note(runs->causes, &row);
+        health_note(runs->causes, &row);
     }
     ends_offer(runs->causes, id, envelope);
 }

@@ -22,6 +22,7 @@
 #include "node/core/self/self.h"
 #include "node/core/trigger/dependency_trigger.h"
 #include "node/core/trigger/event_trigger.h"
+#include "node/core/trigger/news_trigger.h"
 #include "node/core/trigger/orders.h"
 #include "proto/authority.h"
 #include "proto/bytes.h"
@@ -190,6 +191,9 @@ static void look_at(struct schedule *schedule, struct job *job, uint16_t trigger
         return;
     case DEFINITION_MEMBER:
         look_at_members(schedule, job, trigger);
+        return;
+    case DEFINITION_NEWS:
+        news_trigger_look(schedule, job, trigger);
         return;
     case DEFINITION_AFTER:
         dependency_trigger_forget_drops(schedule, &job->slots[trigger]);

@@ -1,7 +1,10 @@
 // start.c - rule 8: a START that passed the checks becomes a process, in the journal first.
 #include <errno.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "node/io/clock.h"
 #include "node/io/notice.h"
@@ -15,12 +18,37 @@ static struct bytes input_of(const struct check *check)
     return check->event && check->definition.event_input ? check->event->event.data : (struct bytes){0};
 }
 
+// A program that was replaced by an upgrade is found where it was.
+static void set_target(struct environment *environment, const char *name, const char *link)
+{
+    char path[PATH_MAX];
+    ssize_t size = readlink(link, path, sizeof path - 1);
+    if (size <= 0)
+        return;
+    path[size] = 0;
+    char *mark = strrchr(path, ' ');
+    if (mark && strcmp(mark, " (deleted)") == 0)
+        *mark = 0;
+    environment_set(environment, name, path);
+}
+
+// The command of a channel is this program, which asks this agent; each machine has both in its own place.
+static void tell_places(const struct runner *runner, struct environment *environment)
+{
+    char directory[32];
+    snprintf(directory, sizeof directory, "/proc/self/fd/%d", runner->dir.directory);
+    set_target(environment, "KATYDID_PROGRAM", "/proc/self/exe");
+    set_target(environment, "KATYDID_DIR", directory);
+}
+
 static void hand_over(struct runner *runner, const struct check *check, const struct spawn_pipes *pipes,
                       struct processes_run *run)
 {
     const struct definition *definition = &check->definition;
     struct environment environment;
     start_cause_describe(check, &environment);
+    if (strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0)
+        tell_places(runner, &environment);
     const char **argv = base_alloc(definition->argument_count + 4, sizeof *argv);
     for (size_t i = 0; i < definition->argument_count; i++)
         argv[i] = definition->argv[i];

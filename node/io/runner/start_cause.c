@@ -1,6 +1,6 @@
 // start_cause.c - what a command is told about why it runs.
 //
-// KATYDID_CAUSE is one word: schedule, catch-up, backfill, order, event, after, boot, member, file.
+// KATYDID_CAUSE is one word: schedule, catch-up, backfill, order, event, after, boot, member, file, news.
 // KATYDID_TRIGGER names which of the job's triggers it was, in its author's words: "cron */5 * * * *",
 // "event deploy" (node/core/calendar/text/trigger_text.h); of an order it is "order".
 // KATYDID_DUE is the due time, or when the order was given, or when what happened did. Some causes have more
@@ -16,6 +16,7 @@
 //                                a path is written \n or \\, as `printf %b` reads it
 //           KATYDID_FILE_CHANGE  what became of each, a word each line: create, change, remove or move
 //           KATYDID_FILE_MORE    how many more changed, of which there was no room to tell; 0: none
+//   news    KATYDID_NEWS         which, for `katydid notify send` (node/core/cause/news.h)
 //   after   KATYDID_UPSTREAM_JOB, _OUTCOME, _RUNS and _DUE: what it comes after. Of several ends one word
 //           each, in the order in which the trigger names the jobs; a run or due time there is not: `-`
 //
@@ -34,7 +35,7 @@ static const char *text_of(const struct check *check)
 {
     static const char *const texts[] = {
         [DEFINITION_EVENT] = "event",   [DEFINITION_AFTER] = "after", [DEFINITION_BOOT] = "boot",
-        [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",
+        [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",   [DEFINITION_NEWS] = "news",
     };
     if (check_is_order(check))
         return "order";
@@ -195,6 +196,11 @@ void start_cause_describe(const struct check *check, struct environment *environ
     if (strcmp(run.cause, "boot") == 0) {
         hex_encode(check->world->boot, 16, boot);
         environment_set(environment, "KATYDID_BOOT", boot);
+    }
+    if (strcmp(run.cause, "news") == 0) {
+        char cause[2 * HASH_SIZE + 1];
+        hex_encode(check->start->cause_record.b, HASH_SIZE, cause);
+        environment_set(environment, "KATYDID_NEWS", cause);
     }
     if (check->news)
         add_files(environment, check);

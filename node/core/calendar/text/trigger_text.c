@@ -94,6 +94,9 @@ void trigger_text_print(const struct definition_trigger *trigger, char *out)
     case DEFINITION_FILE:
         add_file(&phrase, trigger);
         break;
+    case DEFINITION_NEWS:
+        phrase_add(&phrase, "news");
+        break;
     }
     name_trim(out); // this is sent as text
 }

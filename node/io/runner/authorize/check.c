@@ -112,7 +112,7 @@ static int rule_definition(struct check *check)
     if (definition_find_unmet_need(definition))
         return check_deny(check, "needs %s", definition_find_unmet_need(definition));
     for (size_t i = 0; i < definition->trigger_count; i++)
-        if (definition->triggers[i].kind > DEFINITION_FILE)
+        if (definition->triggers[i].kind > DEFINITION_NEWS)
             return check_deny(check, "needs newer triggers");
     return 0;
 }

@@ -11,6 +11,7 @@
 #include "node/core/cause/boot.h"
 #include "node/core/cause/event_fate.h"
 #include "node/core/cause/member_change.h"
+#include "node/core/cause/news.h"
 #include "node/io/runner/authorize/check.h"
 #include "node/io/runner/watches.h"
 
@@ -163,6 +164,18 @@ static int judge_member(struct check *check, const struct definition_trigger *tr
     return 0;
 }
 
+// Nor can anybody prove that something is news. The command is told a few numbers and looks the rest up.
+static int judge_news(struct check *check)
+{
+    struct news news;
+    if (!news_decode(&check->start->cause_record, &news))
+        return check_deny(check, "what it is for is no news");
+    check->starts_per_hour = NEWS_STARTS_PER_HOUR;
+    check->happened_ms = check->world->wall_ms;
+    check->key.due_ms = check->world->wall_ms;
+    return 0;
+}
+
 // As what is caught up; and it may have waited for a day.
 static int64_t upstream_window_ms(const struct definition *definition)
 {
@@ -268,6 +281,8 @@ static int judge_cause(struct check *check, const struct definition_trigger *tri
         return judge_event(check, trigger);
     case DEFINITION_MEMBER:
         return judge_member(check, trigger);
+    case DEFINITION_NEWS:
+        return judge_news(check);
     default:
         return check_deny(check, "its trigger has no due times");
     }

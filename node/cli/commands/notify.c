@@ -1,0 +1,401 @@
+// `notify`: the channels by which people are told. `notify send` is what a channel itself runs.
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "crdt/scope.h"
+#include "node/cli/agent/session.h"
+#include "node/cli/agent/trigger_view.h"
+#include "node/cli/commands.h"
+#include "node/cli/commands/run.h"
+#include "node/cli/notify/channel.h"
+#include "node/cli/notify/delivery.h"
+#include "node/cli/output/grid.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/print.h"
+#include "node/io/clock.h"
+#include "node/io/file.h"
+
+enum {
+    TEST_WITHIN_MS = 30 * 1000,
+    TO_WIDTH = 32, // of the table
+    LAST_WIDTH = 48,
+    ROW_COUNT = 8, // looked at for the last that has ended
+};
+
+// ---- how a run of a channel went ----
+
+struct sending {
+    enum ledger_status status; // open: there was none
+    int64_t at_ms;
+    char node[NAME_ROOM];
+    char said[DELIVERY_ANSWER_ROOM + LETTER_TITLE_ROOM]; // by `send`, else the reason
+};
+
+// The newest that has ended among the rows of this request.
+static void find_sending(struct client *client, const struct control_request *request, struct sending *ret)
+{
+    static const char OURS[] = "katydid: ";
+    struct control_reply reply;
+    struct control_run end = {0};
+    struct buffer line = {0};
+    *ret = (struct sending){0};
+    client_send(client, request);
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        if (ret->status || !reply.is.run.status)
+            continue;
+        end = reply.is.run;
+        *ret = (struct sending){.status = end.status, .at_ms = end.ended_ms ? end.ended_ms : end.last_due_ms};
+        snprintf(ret->node, sizeof ret->node, "%s", end.node);
+        snprintf(ret->said, sizeof ret->said, "%s", end.reason);
+    }
+    if (end.output_bytes)
+        letter_find_tail(client, &end.run, 1, &line);
+    if (line.size > strlen(OURS) && memcmp(line.data, OURS, strlen(OURS)) == 0)
+        buffer_drop_front(&line, strlen(OURS));
+    if (line.size)
+        snprintf(ret->said, sizeof ret->said, "%.*s", (int)line.size, (const char *)line.data);
+    buffer_deinit(&line);
+}
+
+static json_t *sending_document(const struct sending *sending)
+{
+    if (!sending->status)
+        return json_null();
+    return json_pack("{s:o, s:o, s:o, s:o}", "outcome", document_outcome(sending->status), "at",
+                     document_time(sending->at_ms), "node", document_text_or_null(sending->node), "said",
+                     document_text(sending->said));
+}
+
+// ---- the list ----
+
+struct listing {
+    struct listed {
+        char job[NAME_JOB_ROOM];
+        struct buffer to; // owned
+        struct print_text hears;
+        bool is_paused;
+    } * items; // owned
+    size_t count, capacity;
+};
+
+static struct print_text describe_trigger(const struct definition_trigger *trigger)
+{
+    bool has_jobs = trigger->changes & DEFINITION_OF_JOBS,
+         has_machines = trigger->changes & DEFINITION_OF_MACHINES;
+    if (trigger->kind != DEFINITION_NEWS)
+        return print_format("beats every %s", print_duration((int64_t)trigger->period_ms).text);
+    return print_format("%s%s%s",
+                        !has_jobs            ? ""
+                        : trigger->job_count ? "some jobs"
+                                             : "jobs",
+                        has_jobs && has_machines ? ", " : "", has_machines ? "machines" : "");
+}
+
+static int take_channel(void *context, const struct job_view *view)
+{
+    struct listing *listing = context;
+    const struct definition *definition = &view->signed_.definition;
+    if (!channel_is(definition))
+        return COMMAND_DONE;
+    struct listed *item = APPEND(listing->items, listing->count, listing->capacity);
+    *item =
+        (struct listed){.hears = describe_trigger(&definition->triggers[0]), .is_paused = view->row->paused};
+    memcpy(item->job, view->job, sizeof item->job);
+    destination_show(definition->standard_input, &item->to);
+    return COMMAND_DONE;
+}
+
+static struct print_text cut(const char *text, int width)
+{
+    return strlen(text) > (size_t)width ? print_format("%.*s...", width - 3, text) : print_format("%s", text);
+}
+
+static void add_row(struct grid *grid, const struct listed *item, const struct sending *last)
+{
+    const struct print_text at =
+        local_time_short(zone_file_local().zone, last->at_ms / 60000 * 60000, clock_wall_ms());
+    const char *title = strstr(last->said, "): ");
+    const char *said = last->status == LEDGER_OK && title ? title + strlen("): ") : last->said;
+    grid_add(grid, definition_channel_name(item->job));
+    grid_add(grid, cut((const char *)item->to.data, TO_WIDTH).text);
+    grid_add(grid, item->is_paused ? "nothing: paused" : item->hears.text);
+    if (!last->status)
+        grid_add(grid, "-");
+    else
+        grid_add_colour(
+            grid,
+            cut(print_format("%s %s, %s", ledger_status_text(last->status), at.text, said).text, LAST_WIDTH)
+                .text,
+            terminal_colour_of(last->status));
+}
+
+static void print_listing(const struct command_line *line, struct client *client,
+                          const struct listing *listing)
+{
+    static const char *const HEADINGS[] = {"NAME", "TO", "HEARS OF", "LAST"};
+    json_t *items = json_array();
+    struct grid grid;
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    for (const struct listed *item = listing->items; item && item < listing->items + listing->count; item++) {
+        struct sending last;
+        find_sending(client,
+                     &(struct control_request){.kind = CONTROL_RUNS, .job = item->job, .limit = ROW_COUNT},
+                     &last);
+        add_row(&grid, item, &last);
+        json_array_append_new(
+            items, json_pack("{s:s, s:o, s:s, s:b, s:o}", "name", definition_channel_name(item->job), "to",
+                             document_text((const char *)item->to.data), "hears", item->hears.text, "paused",
+                             item->is_paused, "last", sending_document(&last)));
+    }
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:O}", "items", items));
+    else if (listing->count)
+        grid_print(&grid, stdout);
+    else
+        print_line("nobody is told when a job fails; `katydid notify add phone https://ntfy.sh/TOPIC`");
+    grid_deinit(&grid);
+    json_decref(items);
+}
+
+static int list(const struct command_line *line)
+{
+    struct session session;
+    struct listing listing = {0};
+    int status = session_open(line, &session);
+    if (status == COMMAND_DONE)
+        status = job_view_each(&session.client, &session.trust, take_channel, &listing);
+    if (status == COMMAND_DONE)
+        print_listing(line, &session.client, &listing);
+    for (size_t i = 0; i < listing.count; i++)
+        buffer_deinit(&listing.items[i].to);
+    free(listing.items);
+    session_close(&session);
+    return status;
+}
+
+// ---- test, add, rm ----
+
+static int open_channel(const struct command_line *line, struct session *session)
+{
+    char job[NAME_JOB_ROOM];
+    *session = (struct session){0};
+    int status = channel_job_name(command_line_argument(line, 1), job);
+    if (status == COMMAND_DONE)
+        status = session_open_signing(line, session);
+    return status == COMMAND_DONE ? session_find_job(session, job) : status;
+}
+
+static int open_existing(const struct command_line *line, struct session *session)
+{
+    int status = open_channel(line, session);
+    if (status == COMMAND_DONE && !session->view.row)
+        return print_status(COMMAND_NOT_FOUND, "there is no channel %s; `katydid notify` lists them",
+                            command_line_argument(line, 1));
+    return status;
+}
+
+// By an order, so it goes the way that news will go: by a machine of the fleet, as the user of the channel.
+static int send_test(const struct command_line *line, struct session *session)
+{
+    const char *name = definition_channel_name(session->view.job);
+    struct record_id order;
+    struct sending test;
+    if (session->view.row->paused)
+        return print_failure("%s is paused; `katydid resume %s` first", name, session->view.job);
+    int status = sign_check(&session->signer, SCOPE_TRIGGER, DEFINITION_CHANNELS, NULL);
+    if (status == COMMAND_DONE)
+        status = run_order(session, TEST_WITHIN_MS, &order);
+    if (status != COMMAND_DONE)
+        return status;
+    session->client.waits_for_ever = true;
+    session->client.awaited = "the test to be sent";
+    find_sending(&session->client,
+                 &(struct control_request){.kind = CONTROL_WAIT, .run = print_hex(&order, HASH_SIZE).text},
+                 &test);
+    if (!test.status)
+        return client_end(&session->client);
+    const char *answer = strchr(test.said, '(');
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:s, s:o}", "name", name, "test", sending_document(&test)));
+    else if (test.status == LEDGER_OK)
+        print_line("sent a test to %s, from %s: %.*s", name, test.node,
+                   answer ? (int)strcspn(answer + 1, ")") : 2, answer ? answer + 1 : "ok");
+    if (test.status == LEDGER_OK)
+        return COMMAND_DONE;
+    return print_failure(
+        "%s cannot send%s%s: %s; mend that and `katydid notify test %s`, or `notify add` it anew", name,
+        test.node[0] ? " from " : "", test.node, test.said, name);
+}
+
+static int test(const struct command_line *line)
+{
+    struct session session;
+    int status = open_existing(line, &session);
+    if (status == COMMAND_DONE)
+        status = send_test(line, &session);
+    session_close(&session);
+    return status;
+}
+
+// One that exists is changed, and keeps what it has told.
+static int put_channel(struct session *session, struct job_schema_job *job)
+{
+    struct job_change_base base;
+    char name[NAME_JOB_ROOM];
+    const struct job_view *view = &session->view;
+    memcpy(name, view->job, sizeof name);
+    if (view->row && !channel_is(&view->signed_.definition))
+        return print_failure("there is a job %s, which is no channel; take another name", name);
+    int status = sign_check(&session->signer, SCOPE_DEFINE, DEFINITION_CHANNELS, job->definition.user);
+    if (status != COMMAND_DONE)
+        return status;
+    if (view->row) {
+        job_view_base(&session->trust, view, &base);
+        job_change_keep_anchors(job, base.definition);
+        job_change_follow(&job->definition, &base, sign_stamp(&session->signer));
+    } else {
+        job_change_begin(&job->definition, view->dead_life + 1, sign_stamp(&session->signer));
+    }
+    sign_definition(&session->signer, &job->definition, session_add(session));
+    status = session_put(session);
+    return status == COMMAND_DONE ? session_find_job(session, name) : status;
+}
+
+static void print_added(const struct definition *definition)
+{
+    char hears[EXPLAIN_TEXT_SIZE];
+    struct destination destination;
+    trigger_view_explain(definition, 0, zone_file_local().zone, hears);
+    if (definition->triggers[0].kind == DEFINITION_NEWS)
+        print_line("%s hears of: %s", definition->name, hears);
+    else
+        print_line("%s %s, as long as a machine of the fleet runs", definition->name,
+                   describe_trigger(definition->triggers).text);
+    if (definition->node[0])
+        print_line("note  while %s is away, nothing is sent; with --where several machines may send",
+                   definition->node);
+    if (!destination_parse(definition->standard_input, &destination) && destination.has_password)
+        print_line("note  every member can read its password; file:/path keeps it on the machines that send");
+}
+
+static int add(const struct command_line *line)
+{
+    struct session session = {0};
+    struct arena arena = {0};
+    struct job_schema_job job;
+    bool is_json = command_line_has(line, "json");
+    int status = channel_read(line, &arena, &job);
+    if (status == COMMAND_DONE)
+        status = open_channel(line, &session);
+    if (status == COMMAND_DONE)
+        status = put_channel(&session, &job);
+    if (status == COMMAND_DONE && !is_json)
+        print_added(&job.definition);
+    if (status == COMMAND_DONE && session.view.row && !command_line_has(line, "no-test"))
+        status = send_test(line, &session);
+    else if (status == COMMAND_DONE && is_json)
+        document_print(json_pack("{s:s, s:n}", "name", job.definition.name, "test"));
+    session_close(&session);
+    arena_deinit(&arena);
+    return status;
+}
+
+static int remove_channel(const struct command_line *line)
+{
+    struct session session;
+    char job[NAME_JOB_ROOM];
+    struct command_line of_job = *line;
+    int status = open_existing(line, &session);
+    memcpy(job, session.view.job, sizeof job);
+    session_close(&session);
+    of_job.arguments = (const char *[]){job};
+    of_job.argument_count = 1;
+    return status == COMMAND_DONE ? commands_rm(&of_job) : status;
+}
+
+// ---- send ----
+
+static int read_destination(const struct command_line *line, struct destination *ret_destination)
+{
+    struct buffer input = {0};
+    const char *signed_ = command_line_argument(line, 1);
+    int outcome = file_read(STDIN_FILENO, DESTINATION_ROOM, &input);
+    buffer_add_u8(&input, 0);
+    char *to = (char *)input.data;
+    to[strcspn(to, "\n")] = 0;
+    const char *fault = outcome ? strerror(-outcome) : destination_parse(to, ret_destination);
+    if (!fault && ret_destination->kind == DESTINATION_EXEC && (!signed_ || strcmp(signed_, to) != 0))
+        fault = "a program has to stand in the command as well";
+    buffer_deinit(&input);
+    return fault ? print_failure("its destination: %s", fault) : destination_resolve(ret_destination);
+}
+
+// Its last line is read by find_sending: "sent (ANSWER): TITLE", or why not.
+static int deliver(const struct destination *destination, const struct letter *letter)
+{
+    char answer[DELIVERY_ANSWER_ROOM];
+    if (!letter->title[0])
+        print_line("nothing to tell: what it was about is gone");
+    else if (delivery_send(destination, letter, answer))
+        print_line("sent (%s): %s", answer,
+                   destination->kind == DESTINATION_HEARTBEAT ? "a beat" : letter->title);
+    else
+        return print_failure("%s", answer);
+    return COMMAND_DONE;
+}
+
+static int send_news(const struct command_line *line)
+{
+    const char *job = getenv("KATYDID_JOB"), *told = getenv("KATYDID_NEWS");
+    struct destination destination;
+    struct client client = {0};
+    struct letter letter = {0};
+    struct hash cause;
+    struct news news;
+    if (!job || !definition_channel_name(job) ||
+        (told && (!hex_decode(told, cause.b, sizeof cause.b) || !news_decode(&cause, &news))))
+        return print_usage("`notify send` is what a channel runs; `katydid notify test NAME` tries one");
+    int status = read_destination(line, &destination);
+    if (status == COMMAND_DONE)
+        status = client_open(line, &client);
+    if (status == COMMAND_DONE)
+        status = letter_write(&client, told ? &news : NULL, definition_channel_name(job), &letter);
+    client_close(&client);
+    if (status == COMMAND_DONE)
+        status = deliver(&destination, &letter);
+    letter_deinit(&letter);
+    return status;
+}
+
+static const char *find_option_of_add(const struct command_line *line)
+{
+    for (size_t i = 0; i < line->command->option_count; i++)
+        if (command_line_has(line, line->command->options[i].name))
+            return line->command->options[i].name;
+    return NULL;
+}
+
+int commands_notify(const struct command_line *line)
+{
+    static const struct {
+        const char *name, *usage;
+        size_t count_min, count_max; // of arguments
+        int (*run)(const struct command_line *line);
+    } KINDS[] = {{"list", "", 0, 1, list},
+                 {"add", " add NAME TO", 3, 3, add},
+                 {"test", " test NAME", 2, 2, test},
+                 {"rm", " rm NAME", 2, 2, remove_channel},
+                 {"send", " send [exec:PATH]", 1, 2, send_news}};
+    const char *what = line->argument_count ? command_line_argument(line, 0) : "list";
+    for (size_t i = 0; i < COUNT_OF(KINDS); i++) {
+        if (strcmp(what, KINDS[i].name) != 0)
+            continue;
+        if (line->argument_count < KINDS[i].count_min || line->argument_count > KINDS[i].count_max)
+            return print_usage("usage: katydid notify%s", KINDS[i].usage);
+        if (KINDS[i].run != add && find_option_of_add(line))
+            return print_usage("--%s goes with `notify add`", find_option_of_add(line));
+        return KINDS[i].run(line);
+    }
+    return print_usage("notify %.40s: add, test or rm belongs here, or nothing for the list", what);
+}

@@ -1,0 +1,137 @@
+#include "node/cli/notify/channel.h"
+
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "node/cli/agent/option.h"
+#include "node/cli/agent/place.h"
+#include "node/cli/job/add_options.h"
+#include "node/cli/notify/destination.h"
+#include "node/cli/output/print.h"
+#include "node/io/clock.h"
+
+#define COMMAND "exec \"$KATYDID_PROGRAM\" notify send"
+
+// A few quick attempts, each on another machine; what they do not get through is due again later. The history
+// has room for all that was told within a day.
+static const char SETTINGS[] =
+    "{retry: {times: 3, delay: 1s, growth: 2}, time_limit: 2m, busy: queue, priority: 100,"
+    " output_limit: 16K, keep: {runs: 2000}}";
+
+int channel_job_name(const char *typed, char ret_job[NAME_JOB_ROOM])
+{
+    const char *name = definition_channel_name(typed) ? definition_channel_name(typed) : typed;
+    if (!name_is_valid(bytes_of_text(name)))
+        return print_usage("`%.70s` is no name for a channel; take a word like phone or mail", typed);
+    name_join_job(DEFINITION_CHANNELS, name, ret_job);
+    return COMMAND_DONE;
+}
+
+bool channel_is(const struct definition *definition)
+{
+    return strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0 && definition->standard_input &&
+           definition->trigger_count && definition->shell &&
+           strncmp(definition->shell, COMMAND, strlen(COMMAND)) == 0;
+}
+
+static void set_text(struct arena *arena, struct job_file_node *map, const char *key, const char *text)
+{
+    if (text)
+        job_file_set(arena, map, key, job_file_scalar(arena, arena_text(arena, bytes_of_text(text))));
+}
+
+static void set_list(const struct command_line *line, const char *option, const char *key,
+                     struct arena *arena, struct job_file_node *map)
+{
+    struct job_file_node *list = job_file_list(arena);
+    for (const char *text; (text = command_line_find_nth(line, option, list->count));)
+        job_file_append(arena, list, job_file_scalar(arena, text));
+    if (list->count)
+        job_file_set(arena, map, key, list);
+}
+
+static int set_heartbeat(const struct command_line *line, struct arena *arena, struct job_file_node *map)
+{
+    const char *period = command_line_find(line, "every");
+    if (command_line_has(line, "about") || command_line_has(line, "job") || command_line_has(line, "after"))
+        return print_usage("a heartbeat tells no news: leave out --about, --job and --after");
+    set_text(arena, map, "every", period ? period : "5m");
+    return COMMAND_DONE;
+}
+
+static int set_news(const struct command_line *line, struct arena *arena, struct job_file_node *map)
+{
+    struct job_file_node *news = job_file_map(arena);
+    const char *about = command_line_find(line, "about");
+    uint64_t patience_ms;
+    if (command_line_has(line, "every"))
+        return print_usage("--every goes with heartbeat:URL; news is told when there is some");
+    if (about && strcmp(about, "jobs") != 0 &&
+        (strcmp(about, "machines") != 0 || command_line_has(line, "job")))
+        return print_usage("--about %s: jobs belongs here, or machines and no --job", about);
+    set_text(arena, news, "on", about);
+    set_list(line, "job", "jobs", arena, news);
+    set_text(arena, news, "after", command_line_find(line, "after"));
+    job_file_set(arena, map, "news", news);
+    return option_duration(line, "after", &patience_ms);
+}
+
+// A program that it runs stands in its command, where the policy of a machine sees it.
+static void set_command(const struct destination *destination, const char *to, struct arena *arena,
+                        struct job_file_node *map)
+{
+    char *command =
+        destination->kind == DESTINATION_EXEC ? print_new(COMMAND " '%s'", to) : print_new(COMMAND);
+    set_text(arena, map, "shell", command);
+    set_text(arena, map, "stdin", to);
+    free(command);
+}
+
+// Only root and the owner of its directory may ask an agent.
+static const char *find_user(const struct command_line *line)
+{
+    struct stat status;
+    char *directory = place_dir(line);
+    const struct passwd *owner = stat(directory, &status) == 0 ? getpwuid(status.st_uid) : NULL;
+    free(directory);
+    return owner ? owner->pw_name : place_login();
+}
+
+static int fill(const struct command_line *line, struct arena *arena, struct job_file_node *map)
+{
+    struct destination destination;
+    const char *to = command_line_argument(line, 2), *fault = destination_parse(to, &destination);
+    const char *node = command_line_find(line, "node");
+    if (fault)
+        return print_usage("`%.60s`: %s", to, fault);
+    set_command(&destination, to, arena, map);
+    set_text(arena, map, "user", find_user(line));
+    set_text(arena, map, node ? "node" : "retry_on", node ? node : "other");
+    int status = add_options_pairs(line, "where", arena, map);
+    if (status != COMMAND_DONE)
+        return status;
+    return destination.kind == DESTINATION_HEARTBEAT ? set_heartbeat(line, arena, map)
+                                                     : set_news(line, arena, map);
+}
+
+int channel_read(const struct command_line *line, struct arena *arena, struct job_schema_job *ret_job)
+{
+    const struct job_schema_context context = {.now_ms = clock_wall_ms()};
+    struct job_file_error error;
+    struct job_file_node *map;
+    char name[NAME_JOB_ROOM];
+    *ret_job = (struct job_schema_job){0};
+    int status = channel_job_name(command_line_argument(line, 1), name);
+    if (status != COMMAND_DONE)
+        return status;
+    if (!name_split_job(name, ret_job->definition.namespace_name, ret_job->definition.name) ||
+        !job_file_parse(bytes_of_text(SETTINGS), arena, &map, &error))
+        assert(false);
+    arena->ceiling = SIZE_MAX; // the size of argv bounds it
+    status = fill(line, arena, map);
+    if (status == COMMAND_DONE && !job_schema_read(map, &context, arena, ret_job, &error))
+        status = add_options_refuse(&error);
+    return status;
+}

@@ -1,0 +1,242 @@
+#include "node/cli/notify/delivery.h"
+
+#include <errno.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "node/cli/output/document.h"
+#include "node/cli/output/print.h"
+#include "node/io/clock.h"
+
+enum { CURL_PATIENCE_S = 20 };
+
+struct delivery {
+    const struct destination *destination;
+    const struct letter *letter;
+    struct buffer body;    // owned: what the program reads
+    struct buffer options; // owned: of curl
+    char answer[DELIVERY_ANSWER_ROOM];
+};
+
+// Returns `is_sent`.
+PRINTF_LIKE(3, 4) static bool conclude(struct delivery *delivery, bool is_sent, const char *format, ...)
+{
+    char text[DELIVERY_ANSWER_ROOM]; // the answer so far may be an argument
+    FORMAT_TEXT(text, format);
+    memcpy(delivery->answer, text, sizeof text);
+    return is_sent;
+}
+
+// --- programs ---
+
+// A file in memory that holds this, to be read from its start; children inherit it. -1: errno says why not.
+static int open_holding(struct bytes content)
+{
+    int file = memfd_create("katydid", 0);
+    if (file >= 0 && content.size && pwrite(file, content.data, content.size, 0) != (ssize_t)content.size) {
+        close(file);
+        return -1;
+    }
+    return file;
+}
+
+// Its exit code, 128 and a signal, or -errno. No pipes: what it leaves running holds nobody up.
+static int spawn_and_wait(const char *const *argv, int input, int output)
+{
+    posix_spawn_file_actions_t actions;
+    pid_t child;
+    int status;
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
+    posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO);
+    int error = posix_spawnp(&child, argv[0], &actions, NULL, (char *const *)(uintptr_t)argv, environ);
+    posix_spawn_file_actions_destroy(&actions);
+    if (error)
+        return -error;
+    while (waitpid(child, &status, 0) < 0)
+        if (errno != EINTR)
+            return -errno;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+// The first line that it wrote is the answer.
+static bool run(struct delivery *delivery, const char *const *argv)
+{
+    int input = open_holding(buffer_view(&delivery->body)), output = open_holding((struct bytes){0});
+    int code = input < 0 || output < 0 ? -errno : spawn_and_wait(argv, input, output);
+    ssize_t size = code < 0 ? 0 : pread(output, delivery->answer, sizeof delivery->answer - 1, 0);
+    delivery->answer[MAX_OF(size, 0)] = 0;
+    delivery->answer[strcspn(delivery->answer, "\r\n")] = 0;
+    close(input);
+    close(output);
+    if (code == -ENOENT)
+        return conclude(delivery, false, "there is no %s on %s; install it there", argv[0],
+                        delivery->letter->node);
+    if (code < 0)
+        return conclude(delivery, false, "%s: %s", argv[0], strerror(-code));
+    if (code && !delivery->answer[0])
+        return conclude(delivery, false, "%s ended with exit %d", argv[0], code);
+    return code == 0;
+}
+
+// A line of a file of options, which no value can end.
+PRINTF_LIKE(3, 4) static void add_option(struct delivery *delivery, const char *name, const char *format, ...)
+{
+    char value[DESTINATION_ROOM + 32];
+    FORMAT_TEXT(value, format);
+    for (char *c = value; (c = strpbrk(c, "\"\\"));)
+        *c = '?';
+    print_append(&delivery->options, "%s = \"%s\"\n", name, value);
+}
+
+static bool run_curl(struct delivery *delivery)
+{
+    char path[32];
+    add_option(delivery, "url", "%s", delivery->destination->place);
+    add_option(delivery, "max-time", "%d", CURL_PATIENCE_S);
+    buffer_add_text(&delivery->options,
+                    "silent\nshow-error\ngloboff\noutput = /dev/null\nwrite-out = %{response_code}\n");
+    int file = open_holding(buffer_view(&delivery->options));
+    if (file < 0)
+        return conclude(delivery, false, "curl: %s", strerror(errno));
+    snprintf(path, sizeof path, "/proc/self/fd/%d", file);
+    bool is_sent = run(delivery, (const char *[]){"curl", "-q", "--config", path, NULL});
+    close(file);
+    return is_sent;
+}
+
+// --- HTTP ---
+
+static bool request(struct delivery *delivery)
+{
+    add_option(delivery, "user-agent", "katydid");
+    if (delivery->body.size)
+        add_option(delivery, "data-binary", "@-");
+    if (!run_curl(delivery))
+        return false;
+    return conclude(delivery, delivery->answer[0] == '2', "HTTP %.3s%s", delivery->answer,
+                    delivery->answer[0] == '3' ? ": it has moved; give the new URL" : "");
+}
+
+static bool post_text(struct delivery *delivery)
+{
+    const struct letter *letter = delivery->letter;
+    bool is_bad = strcmp(letter->kind, "bad") == 0;
+    add_option(delivery, "header", "Content-Type: text/plain; charset=utf-8");
+    add_option(delivery, "header", "Title: %s", letter->title);
+    add_option(delivery, "header", "Priority: %s", is_bad ? "high" : "default");
+    buffer_add(&delivery->body, letter->text.data, letter->text.size);
+    return request(delivery);
+}
+
+// A chat makes links and calls of <...> and @name, but not within a fence, which the text must not close.
+static void add_for_chat(struct buffer *out, struct bytes text)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t c = text.data[i];
+        if (c == '&' || c == '<' || c == '>')
+            buffer_add_text(out, c == '&' ? "&amp;" : c == '<' ? "&lt;" : "&gt;");
+        else
+            buffer_add_u8(out, c == '`' ? '\'' : c);
+    }
+}
+
+static bool post_to_chat(struct delivery *delivery)
+{
+    struct buffer text = {0};
+    add_for_chat(&text, bytes_of_text(delivery->letter->title));
+    buffer_add_text(&text, "\n```\n");
+    add_for_chat(&text, buffer_view(&delivery->letter->text));
+    buffer_add_text(&text, "```");
+    json_t *document = json_pack("{s:o}", "text", document_bytes(buffer_view(&text)));
+    char *encoded = json_dumps(document, JSON_COMPACT);
+    buffer_add_text(&delivery->body, encoded ? encoded : "");
+    free(encoded);
+    json_decref(document);
+    buffer_deinit(&text);
+    add_option(delivery, "header", "Content-Type: application/json");
+    return request(delivery);
+}
+
+// --- mail ---
+
+// RFC 5322. No line begins with a dot or is too long; `from` NULL: sendmail knows best.
+static void write_mail(struct delivery *delivery, const char *from, const char *newline)
+{
+    const struct letter *letter = delivery->letter;
+    const time_t now = (time_t)(clock_wall_ms() / 1000);
+    struct buffer mail = {0};
+    struct tm parts;
+    char date[64];
+    uint8_t id[12];
+    clock_entropy(id, sizeof id);
+    strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S +0000", gmtime_r(&now, &parts));
+    if (from)
+        print_append(&mail, "From: katydid <%s>\n", from);
+    print_append(&mail, "To: %s\nSubject: %s\nDate: %s\nMessage-ID: <%s@katydid.invalid>\n",
+                 delivery->destination->to, letter->title, date, print_hex(id, sizeof id).text);
+    buffer_add_text(&mail, "Auto-Submitted: auto-generated\nMIME-Version: 1.0\n"
+                           "Content-Type: text/plain; charset=utf-8\nContent-Transfer-Encoding: 8bit\n\n");
+    buffer_add(&mail, letter->text.data, letter->text.size);
+    for (size_t i = 0; i < mail.size; i++)
+        if (mail.data[i] == '\n')
+            buffer_add_text(&delivery->body, newline);
+        else
+            buffer_add_u8(&delivery->body, mail.data[i]);
+    buffer_deinit(&mail);
+}
+
+static bool mail_by_server(struct delivery *delivery)
+{
+    const struct destination *destination = delivery->destination;
+    const char *from = destination->from[0] ? destination->from : destination->to;
+    write_mail(delivery, from, "\r\n");
+    add_option(delivery, "mail-from", "%s", from);
+    add_option(delivery, "mail-rcpt", "%s", destination->to);
+    add_option(delivery, "upload-file", "-");
+    if (destination->has_password)
+        buffer_add_text(&delivery->options, "ssl-reqd\n");
+    return run_curl(delivery) && conclude(delivery, true, "SMTP %.3s", delivery->answer);
+}
+
+static bool mail_by_sendmail(struct delivery *delivery)
+{
+    write_mail(delivery, NULL, "\n");
+    return run(delivery, (const char *[]){"sendmail", "-i", "--", delivery->destination->to, NULL}) &&
+           conclude(delivery, true, "sendmail took it");
+}
+
+static bool give_to_program(struct delivery *delivery)
+{
+    const struct letter *letter = delivery->letter;
+    buffer_add(&delivery->body, letter->text.data, letter->text.size);
+    setenv("KATYDID_NEWS_KIND", letter->kind, 1);
+    setenv("KATYDID_NEWS_SUBJECT", letter->subject, 1);
+    return run(delivery, (const char *[]){delivery->destination->place, letter->title, NULL}) &&
+           conclude(delivery, true, "exit 0");
+}
+
+bool delivery_send(const struct destination *destination, const struct letter *letter,
+                   char ret_answer[DELIVERY_ANSWER_ROOM])
+{
+    static bool (*const WAYS[])(struct delivery *) = {[DESTINATION_TEXT] = post_text,
+                                                      [DESTINATION_SLACK] = post_to_chat,
+                                                      [DESTINATION_SENDMAIL] = mail_by_sendmail,
+                                                      [DESTINATION_SMTP] = mail_by_server,
+                                                      [DESTINATION_HEARTBEAT] = request,
+                                                      [DESTINATION_EXEC] = give_to_program};
+    struct delivery delivery = {.destination = destination, .letter = letter};
+    assert(!destination->is_in_file);
+    bool is_sent = WAYS[destination->kind](&delivery);
+    memcpy(ret_answer, delivery.answer, sizeof delivery.answer);
+    buffer_deinit(&delivery.body);
+    buffer_deinit(&delivery.options);
+    return is_sent;
+}

@@ -1,0 +1,333 @@
+#include "node/cli/notify/letter.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "node/cli/job/zone_file.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/terminal.h"
+#include "node/core/job/jobs.h"
+#include "node/io/clock.h"
+#include "proto/definition.h"
+
+enum {
+    TAIL_SIZE = 16 * 1024,
+    ROW_COUNT = 100, // of a job's history
+    CLAIM_MS = 2000, // what has no due time is listed by its claim, which another clock may have dated
+};
+
+void letter_deinit(struct letter *letter)
+{
+    buffer_deinit(&letter->text);
+}
+
+// --- harmless text ---
+
+PRINTF_LIKE(2, 3) static void set_title(struct letter *letter, const char *format, ...)
+{
+    FORMAT_TEXT(letter->title, format);
+    for (char *c = letter->title; *c; c++)
+        if (*c < ' ' || *c > '~')
+            *c = '?';
+}
+
+static void add_harmless(struct letter *letter, struct bytes line)
+{
+    struct buffer safe = {0};
+    terminal_escape(line, TERMINAL_MANY_LINES, &safe);
+    size_t size = MIN_OF(safe.size, (size_t)LETTER_LINE_SIZE);
+    while (size < safe.size && (safe.data[size] & 0xc0) == 0x80)
+        size--;
+    for (size_t i = 0; i < size; i++)
+        buffer_add_u8(&letter->text, safe.data[i] == '\n' ? ' ' : safe.data[i]);
+    buffer_add_text(&letter->text, size < safe.size ? "...\n" : "\n");
+    buffer_deinit(&safe);
+}
+
+PRINTF_LIKE(2, 3) static void add_line(struct letter *letter, const char *format, ...)
+{
+    char line[2 * LETTER_LINE_SIZE];
+    FORMAT_TEXT(line, format);
+    add_harmless(letter, bytes_of_text(line));
+}
+
+static struct print_text time_text(int64_t at_ms)
+{
+    return local_time_short(zone_file_local().zone, at_ms / 1000 * 1000, clock_wall_ms());
+}
+
+// --- the log ---
+
+void letter_find_tail(struct client *client, const struct run_id *run, size_t line_count, struct buffer *out)
+{
+    const struct print_text id = print_hex(run, sizeof *run);
+    struct control_reply reply;
+    struct buffer tail = {0};
+    client_send(client, &(struct control_request){.kind = CONTROL_LOGS, .run = id.text});
+    while (client_next(client, CONTROL_REPLY_LOG, &reply)) {
+        if (reply.is.log.stream)
+            buffer_add(&tail, reply.is.log.data.data, reply.is.log.data.size);
+        if (tail.size > TAIL_SIZE)
+            buffer_drop_front(&tail, tail.size - TAIL_SIZE);
+    }
+    while (tail.size && (tail.data[tail.size - 1] == '\n' || tail.data[tail.size - 1] == '\r'))
+        tail.size--;
+    size_t start = tail.size;
+    while (start && (tail.data[start - 1] != '\n' || --line_count))
+        start--;
+    if (tail.size)
+        buffer_add(out, tail.data + start, tail.size - start);
+    buffer_deinit(&tail);
+}
+
+// Each line is marked, so that none passes for ours. Of a progress bar a screen would show the last state.
+static void add_tail(struct client *client, const struct run_id *run, struct letter *letter)
+{
+    struct buffer tail = {0};
+    letter_find_tail(client, run, LETTER_LINE_COUNT, &tail);
+    if (tail.size)
+        buffer_add_u8(&letter->text, '\n');
+    for (size_t at = 0; at < tail.size;) {
+        const uint8_t *start = tail.data + at, *end = memchr(start, '\n', tail.size - at);
+        size_t size = end ? (size_t)(end - start) : tail.size - at;
+        at += size + 1;
+        size -= size && start[size - 1] == '\r';
+        const uint8_t *back = memrchr(start, '\r', size);
+        buffer_add_text(&letter->text, "| ");
+        add_harmless(letter,
+                     back ? bytes_of(back + 1, size - (size_t)(back + 1 - start)) : bytes_of(start, size));
+    }
+    buffer_deinit(&tail);
+}
+
+// --- jobs ---
+
+struct findings {
+    struct arena arena; // of the texts
+    char job[NAME_JOB_ROOM];
+    const char *problem;     // why it cannot run
+    struct control_run bad;  // what the news is about; status open: it is not among the newest
+    struct control_run part; // of that, the first that went wrong
+    struct control_run good; // the newest that ended well
+    uint64_t in_a_row;       // up to `bad`, as far as the rows go
+    bool is_row_whole;       // what was before them is known to be well, or there was nothing
+};
+
+static struct control_run keep(struct findings *found, const struct control_run *row)
+{
+    struct control_run kept = *row;
+    kept.node = arena_text(&found->arena, bytes_of_text(row->node));
+    kept.reason = arena_text(&found->arena, bytes_of_text(row->reason));
+    kept.part_text = arena_text(&found->arena, bytes_of_text(row->part_text));
+    kept.job = kept.owner = kept.trigger_text = "";
+    return kept;
+}
+
+static int find_job(struct client *client, const struct news *news, struct findings *found)
+{
+    struct control_reply reply;
+    client_send(client, &(struct control_request){.kind = CONTROL_JOBS, .local = true});
+    while (client_next(client, CONTROL_REPLY_JOB, &reply)) {
+        const struct node_id subject = news_subject(reply.is.job.job, reply.is.job.life);
+        if (!node_id_equal(&subject, &news->subject))
+            continue;
+        snprintf(found->job, sizeof found->job, "%s", reply.is.job.job);
+        found->problem = arena_text(&found->arena, bytes_of_text(reply.is.job.problem));
+    }
+    return client_end(client);
+}
+
+static bool went_wrong(const struct control_run *row)
+{
+    return jobs_went_wrong(&(struct jobs_last){row->due_ms, row->status});
+}
+
+// Rows come newest first. True: it is the one that the news is about.
+static bool take_row(struct findings *found, const struct news *news, const struct control_run *row)
+{
+    bool is_meant = !found->bad.status && row->status == news->status &&
+                    row->due_ms <= news->bad_ms + CLAIM_MS * !hash_is_zero(&row->cause);
+    if (is_meant)
+        found->bad = keep(found, row);
+    if (row->status == LEDGER_OK && !found->good.status)
+        found->good = keep(found, row);
+    found->is_row_whole |= found->bad.status && row->status == LEDGER_OK;
+    if (found->bad.status && !found->is_row_whole && went_wrong(row))
+        found->in_a_row += MAX_OF(row->count, UINT64_C(1));
+    return is_meant;
+}
+
+// Without them the news is told all the same.
+static void find_rows(struct client *client, const struct news *news, struct findings *found)
+{
+    struct control_reply reply;
+    size_t count = 0;
+    bool is_meant = false;
+    client_send(client,
+                &(struct control_request){.kind = CONTROL_RUNS, .job = found->job, .limit = ROW_COUNT});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        const struct control_run *row = &reply.is.run;
+        count += !row->is_part;
+        if (!row->is_part)
+            is_meant = take_row(found, news, row);
+        else if (is_meant && !found->part.status && went_wrong(row))
+            found->part = keep(found, row);
+    }
+    found->is_row_whole |= count < ROW_COUNT;
+}
+
+static const struct control_run *find_culprit(const struct findings *found)
+{
+    return found->part.status ? &found->part : &found->bad;
+}
+
+// "failed on nas: exit 12"
+static struct print_text describe_end(const struct news *news, const struct findings *found)
+{
+    static const char *const WORDS[] = {[LEDGER_DENIED] = "was denied",
+                                        [LEDGER_BLOCKED] = "is blocked",
+                                        [LEDGER_MISSED] = "was missed",
+                                        [LEDGER_LOST] = "was lost",
+                                        [LEDGER_TIMEOUT] = "timed out"};
+    const struct control_run *row = find_culprit(found);
+    bool has_node = row->status && news->status > LEDGER_MISSED && row->node[0],
+         is_failure = row->status == LEDGER_FAILED;
+    struct print_text how = {""};
+    if (is_failure && row->signal > 0)
+        how = print_format(": signal %d", (int)row->signal);
+    else if (is_failure && row->exit_code > 0)
+        how = print_format(": exit %d", (int)row->exit_code);
+    return print_format("%s%s%s%s", TEXT_AT(WORDS, news->status, "failed"), has_node ? " on " : "",
+                        has_node ? row->node : "", how.text);
+}
+
+// "due Sun 02:30, took 48s, 3 times in a row", and why.
+static void add_facts(const struct news *news, const struct findings *found, struct letter *letter)
+{
+    const struct control_run *bad = &found->bad, *row = find_culprit(found);
+    struct buffer line = {0};
+    print_append(&line, "%s %s", hash_is_zero(&bad->cause) ? "due" : "begun",
+                 time_text(bad->status ? bad->due_ms : news->bad_ms).text);
+    if (bad->count > 1)
+        print_append(&line, " to %s", time_text(bad->last_due_ms).text);
+    if (row->started_ms && row->ended_ms > row->started_ms)
+        print_append(&line, ", took %s", print_duration(row->ended_ms - row->started_ms).text);
+    if (row->attempt > 1)
+        print_append(&line, ", %u attempts", (unsigned)row->attempt);
+    if (found->in_a_row > 1)
+        print_append(&line, ", %s%llu times in a row", found->is_row_whole ? "" : "at least ",
+                     (unsigned long long)found->in_a_row);
+    add_harmless(letter, buffer_view(&line));
+    buffer_deinit(&line);
+    const char *reason = news->status == LEDGER_BLOCKED && found->problem[0] ? found->problem
+                         : row->status                                       ? row->reason
+                                                                             : "";
+    if (reason[0] && !strstr(letter->title, reason))
+        add_line(letter, "%s%s%s", found->part.status ? row->part_text : "", found->part.status ? ": " : "",
+                 reason);
+}
+
+static void add_good(const struct findings *found, struct letter *letter)
+{
+    const struct control_run *good = &found->good;
+    if (good->status)
+        add_line(letter, "ok %s%s%s", time_text(MAX_OF(good->ended_ms, good->last_due_ms)).text,
+                 good->node[0] ? " on " : "", good->node);
+}
+
+static void tell_of_job(struct client *client, const struct news *news, const struct findings *found,
+                        struct letter *letter)
+{
+    const struct control_run *row = find_culprit(found);
+    const char *name = letter->subject;
+    const char *channel = definition_channel_name(found->job);
+    if (news->kind == NEWS_WELL) {
+        set_title(letter, "%s is well again", name);
+        add_good(found, letter);
+        buffer_add_u8(&letter->text, '\n');
+        add_line(letter, "katydid runs %s", name);
+        return;
+    }
+    set_title(letter, "%s%s %s%s", news->kind == NEWS_STILL ? "still: " : "", name,
+              describe_end(news, found).text, news->kind == NEWS_PASSED ? ", and is well again" : "");
+    add_facts(news, found, letter);
+    if (found->good.last_due_ms > news->bad_ms)
+        add_good(found, letter);
+    if (row->output_bytes)
+        add_tail(client, &row->run, letter);
+    buffer_add_u8(&letter->text, '\n');
+    if (channel)
+        add_line(letter, "katydid notify test %s", channel);
+    else if (row->output_bytes)
+        add_line(letter, "katydid logs %s", print_hex(&row->run, 4).text);
+    else
+        add_line(letter, "katydid %s %s", news->status == LEDGER_MISSED ? "runs" : "why", name);
+}
+
+static int write_of_job(struct client *client, const struct news *news, struct letter *letter)
+{
+    struct findings found = {.arena.ceiling = SIZE_MAX};
+    int status = find_job(client, news, &found);
+    if (status == COMMAND_DONE && found.job[0]) {
+        snprintf(letter->subject, sizeof letter->subject, "%s", name_short_job(found.job));
+        find_rows(client, news, &found);
+        tell_of_job(client, news, &found, letter);
+    }
+    arena_deinit(&found.arena);
+    return status;
+}
+
+// --- machines ---
+
+static void tell_of_machine(const struct news *news, struct letter *letter)
+{
+    const char *name = letter->subject;
+    const struct print_text since = time_text(news->bad_ms),
+                            span = print_duration((news->at_ms - news->bad_ms) / 1000 * 1000);
+    if (news->kind == NEWS_WELL) {
+        set_title(letter, "%s is back", name);
+        add_line(letter, "it was away since %s, for %s", since.text, span.text);
+        return;
+    }
+    set_title(letter, "%s%s is away", news->kind == NEWS_STILL ? "still: " : "", name);
+    add_line(letter, "it has not answered since %s, for %s", since.text, span.text);
+    add_line(letter, "if it is gone for good: katydid expel %s", name);
+    buffer_add_text(&letter->text, "\nkatydid status\n");
+}
+
+static int write_of_machine(struct client *client, const struct news *news, struct letter *letter)
+{
+    struct control_reply reply;
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
+        if (node_id_equal(&reply.is.member.node, &news->subject))
+            snprintf(letter->subject, sizeof letter->subject, "%s", reply.is.member.name);
+    if (letter->subject[0])
+        tell_of_machine(news, letter);
+    return client_end(client);
+}
+
+int letter_write(struct client *client, const struct news *news, const char *channel,
+                 struct letter *ret_letter)
+{
+    static const char *const KINDS[] = {
+        [NEWS_BEGAN] = "bad", [NEWS_STILL] = "reminder", [NEWS_WELL] = "well", [NEWS_PASSED] = "passed"};
+    struct letter *letter = ret_letter;
+    struct control_reply reply;
+    char fleet[NAME_ROOM];
+    *letter = (struct letter){.kind = news ? KINDS[news->kind] : "test"};
+    int status = client_ask_self(client, &reply);
+    if (status != COMMAND_DONE)
+        return status;
+    snprintf(letter->node, sizeof letter->node, "%s", reply.is.status.node_name);
+    snprintf(fleet, sizeof fleet, "%s", reply.is.status.fleet_name);
+    if (news) {
+        status = news->status ? write_of_job(client, news, letter) : write_of_machine(client, news, letter);
+    } else {
+        set_title(letter, "a test of %s", channel);
+        add_line(letter, "News of jobs and machines will come this way.");
+    }
+    add_line(letter, "(fleet %s, sent by %s)", fleet, letter->node);
+    return status;
+}

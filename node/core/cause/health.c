@@ -1,0 +1,159 @@
+#include "node/core/cause/health.h"
+
+#include "node/core/cause/causes.h"
+#include "node/core/cause/news.h"
+#include "node/core/event.h"
+#include "node/core/job/jobs.h"
+#include "node/core/ledger/retry.h"
+#include "node/core/ledger/row.h"
+#include "node/core/self/self.h"
+#include "proto/sorted.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    AHEAD_MS = 60 * 1000, // by which clocks that are trusted may differ
+    MISSED_WAIT_S = 10,   // for what is caught up: a gap and its end are one message
+    OLD_MS = 60 * 1000,   // what was written before comes with a history, and not in order
+    OLD_WAIT_S = 30,
+};
+
+void health_deinit(struct health *health)
+{
+    free(health->channels);
+    free(health->reports);
+    free(health->readings);
+    free(health->hearers);
+    free(health->unsent);
+    *health = (struct health){0};
+}
+
+void health_follow(struct causes *causes, struct job *job, bool is_channel)
+{
+    struct health *health = &causes->health;
+    if (job->is_channel == is_channel)
+        return;
+    job->is_channel = is_channel;
+    job->health.is_asked = job->health.is_read = false; // of a channel more is read
+    for (size_t i = health->channel_count; i-- > 0;)
+        if (health->channels[i] == job)
+            SORTED_REMOVE(health->channels, health->channel_count, i);
+    if (is_channel)
+        *APPEND(health->channels, health->channel_count, health->channel_capacity) = job;
+}
+
+// --- as seen here ---
+
+void health_note_bad(struct job *job, enum ledger_status status, int64_t due_ms)
+{
+    struct jobs_health *health = &job->health;
+    bool was_bad = health->bad_ms > health->good_ms, is_same = was_bad && health->status == status;
+    if (due_ms <= 0 || due_ms < health->bad_ms || (due_ms == health->bad_ms && status <= health->status) ||
+        (is_same && status == LEDGER_BLOCKED))
+        return;
+    health->is_unsaid |= !is_same;
+    if (!was_bad && !health->wait_s && status == LEDGER_MISSED)
+        health->wait_s = MISSED_WAIT_S;
+    health->bad_ms = due_ms;
+    health->status = (uint8_t)status;
+}
+
+static void note_good(struct jobs_health *health, int64_t due_ms)
+{
+    health->is_unsaid |= health->bad_ms > health->good_ms && due_ms >= health->bad_ms;
+    health->good_ms = MAX_OF(health->good_ms, due_ms);
+}
+
+static int64_t time_of(const struct event_row *row)
+{
+    const struct ledger_result *result = &row->is.result;
+    const struct ledger_verdict *verdict = &row->is.verdict;
+    bool has_due_time = hash_is_zero(&row_occurrence(row)->cause);
+    if (row->kind == EVENT_ROW_RESULT)
+        return has_due_time         ? row_last_due_ms(row)
+               : result->started_ms ? result->started_ms
+                                    : result->ended_ms;
+    if (!has_due_time)
+        return verdict->at_ms;
+    return verdict->status == LEDGER_BLOCKED ? verdict->occurrence.due_ms : verdict->last_due_ms;
+}
+
+// Parts are tried again, their whole is not.
+static bool is_tried_again(const struct causes *causes, const struct job *job, const struct event_row *row)
+{
+    return row->kind == EVENT_ROW_RESULT && !job->parts_kind &&
+           retry_is_wanted(jobs_definition(causes->jobs, job), MAX_OF(row->is.result.attempt, 1U),
+                           row->is.result.status);
+}
+
+void health_note(struct causes *causes, const struct event_row *row)
+{
+    const struct ledger_occurrence *of = row_occurrence(row);
+    struct job *job = jobs_find(causes->jobs, of->job);
+    if (!job || !job->row || job->life != of->life)
+        return;
+    const struct node_id target = jobs_target(causes->jobs, job);
+    const struct jobs_last end = {time_of(row), row->kind == EVENT_ROW_RESULT ? row->is.result.status
+                                                                              : row->is.verdict.status};
+    if ((!node_id_is_zero(&of->target) && !node_id_equal(&of->target, &target)) ||
+        end.due_ms > causes->self->wall_ms + AHEAD_MS)
+        return;
+    if (end.status == LEDGER_OK)
+        note_good(&job->health, end.due_ms);
+    if (!jobs_went_wrong(&end) || is_tried_again(causes, job, row))
+        return;
+    if (end.due_ms > job->health.bad_ms && row_written_ms(row) < causes->self->wall_ms - OLD_MS)
+        job->health.wait_s = OLD_WAIT_S;
+    health_note_bad(job, end.status, end.due_ms);
+}
+
+struct message_health health_of(const struct job *job)
+{
+    struct message_health said = {.life = job->life,
+                                  .bad_ms = job->health.bad_ms,
+                                  .good_ms = job->health.good_ms,
+                                  .status = (enum ledger_status)job->health.status};
+    snprintf(said.job, sizeof said.job, "%s", job->name);
+    return said;
+}
+
+// --- as others report ---
+
+static int by_subject(const void *element, const void *key)
+{
+    const struct health_report *a = element, *b = key;
+    int order = memcmp(&a->subject, &b->subject, sizeof a->subject);
+    return order ? order : memcmp(&a->from, &b->from, sizeof a->from);
+}
+
+void health_hear(struct causes *causes, const struct node_id *from, const struct message_health *said)
+{
+    struct health *health = &causes->health;
+    const struct job *job = jobs_find(causes->jobs, said->job);
+    const struct jobs_last last = {said->bad_ms, said->status};
+    if (!health->channel_count || !job || !job->row || job->life != said->life ||
+        MAX_OF(said->bad_ms, said->good_ms) > causes->self->wall_ms + AHEAD_MS ||
+        (said->bad_ms && !jobs_went_wrong(&last)))
+        return;
+    const struct health_report report = {.subject = news_subject(job->name, job->life),
+                                         .from = job->is_each ? *from : (struct node_id){{0}},
+                                         .said = *said,
+                                         .heard_ms = causes->self->now_ms};
+    size_t at;
+    if (sorted_find(SORTED(health->reports, health->report_count, by_subject), &report, &at))
+        health->reports[at] = report;
+    else if (health->report_count < HEALTH_REPORT_COUNT_MAX)
+        *SORTED_INSERT(health->reports, health->report_count, health->report_capacity, at) = report;
+}
+
+void health_forget(struct causes *causes)
+{
+    struct health *health = &causes->health;
+    size_t kept = 0;
+    for (size_t i = 0; i < health->report_count; i++)
+        if (causes->self->now_ms - health->reports[i].heard_ms < HEALTH_KEEP_MS)
+            health->reports[kept++] = health->reports[i];
+    health->report_count = kept;
+}

@@ -1,0 +1,174 @@
+# test_notify.py - channels, with real agents and real servers: HTTP, SMTP, and msmtp as sendmail.
+import email
+import email.policy
+import http.server
+import json
+import os
+import shutil
+import socket
+import subprocess
+import threading
+
+from aiosmtpd.controller import Controller
+
+import fleet
+import story
+
+NASTY = (r"""printf 'old\none\r\n.\nBcc: x@example.org\n<!channel> ``` \033[2J\377 "$(id)" \\\n"""
+         r"10%%\rrsync: connection refused\n'; exit 12")
+
+
+class Web(http.server.ThreadingHTTPServer):
+    """Keeps what it is sent; answers as `status` says."""
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), WebHandler)
+        self.got, self.status = [], 200
+        self.url = f"http://127.0.0.1:{self.server_address[1]}"
+        threading.Thread(target=self.serve_forever, args=(0.1,), daemon=True).start()
+
+    def at(self, path):
+        return [request for request in self.got if request["path"] == path]
+
+    def titles(self, path="/topic"):
+        return [request["headers"]["Title"] for request in self.at(path)]
+
+
+class WebHandler(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
+        status = self.server.status
+        if status == 200:
+            self.server.got.append({"method": self.command, "path": self.path, "headers": self.headers, "body": body})
+        self.send_response(status)
+        self.end_headers()
+
+    do_GET = do_POST
+
+    def log_message(self, *_):
+        pass
+
+
+class Mail:
+    def __init__(self):
+        self.got = []
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.port = free.getsockname()[1]
+        self.server = Controller(self, hostname="127.0.0.1", port=self.port, server_hostname="mail", ready_timeout=60)
+        self.server.start()
+
+    async def handle_DATA(self, _server, _session, envelope):
+        self.got.append((envelope.rcpt_tos, email.message_from_bytes(envelope.content, policy=email.policy.strict)))
+        return "250 OK"
+
+
+class Channels(story.Story):
+    def setUp(self):
+        self.node = self.fleet.first_node("nas")
+        self.web = Web()
+        self.addCleanup(self.web.server_close)
+        self.addCleanup(self.web.shutdown)
+
+    def mail_server(self):
+        mail = Mail()
+        self.addCleanup(mail.server.stop)
+        return mail
+
+    def write(self, name, text, mode=0o600):
+        with open(os.open(self.fleet.path(name), os.O_WRONLY | os.O_CREAT, mode), "w", encoding="utf-8") as file:
+            file.write(text)
+        return self.fleet.path(name)
+
+    def send(self, destination, **environment):
+        """What a channel runs, by hand."""
+        return subprocess.run(self.node.command("notify", "send"), input=destination, capture_output=True, text=True, check=False,
+                              env={**self.fleet.environment, "KATYDID_JOB": "notify/hand", **environment})
+
+    def test_a_failure_and_its_end_arrive_by_every_way_and_output_stays_text(self):
+        node, web, mail = self.node, self.web, self.mail_server()
+        said = node.run("notify", "add", "phone", f"{web.url}/topic").stdout
+        self.assertEqual(said, "phone hears of: jobs that fail, miss or are blocked; machines away for 10 minutes\n"
+                               "sent a test to phone, from nas: HTTP 200\n")
+        hook = self.write("hook", f'#!/bin/sh\n(echo "$KATYDID_NEWS_KIND $KATYDID_NEWS_SUBJECT: $1"; cat) >> {self.fleet.path("hooked")}\n', 0o700)
+        secret = self.write("secret", f"{web.url}/chat\n")
+        for name, to, *options in (("chat", f"slack:file:{secret}"), ("hook", f"exec:{hook}"),
+                                   ("mail", f"smtp://127.0.0.1:{mail.port}/me@example.org?from=nas@example.org"),
+                                   ("other", f"{web.url}/other", "--job", "night/*"),
+                                   ("alive", f"heartbeat:{web.url}/ping", "--every", "3s")):
+            node.run("notify", "add", name, to, *options, "--no-test")
+        mended = self.fleet.path("mended")
+        node.add("backup", "--every", "30d", "--shell", f"test -e {mended} && exit; {NASTY}")
+        for _ in range(2):
+            node.run("run", "backup", "--wait", status=fleet.FAILED)
+        fleet.wait_until(lambda: web.at("/chat") and mail.got and len(web.titles()) > 1, 30, "the failure is told")
+        self.write("mended", "")
+        node.run("run", "backup", "--wait")
+        fleet.wait_until(lambda: len(node.ended("notify/hook", "ok")) > 1 and len(web.at("/chat")) > 1 and len(mail.got) > 1
+                         and len(web.titles()) > 2 and web.at("/ping"), 30, "its end is told")
+
+        titles = ["backup failed on nas: exit 12", "backup is well again"]
+        self.assertEqual(web.titles(), ["a test of phone", *titles])
+        text = web.at("/topic")[1]["body"]
+        self.assertIn('\n\n| one\n| .\n| Bcc: x@example.org\n| <!channel> ``` \\x1b[2J\\xff "$(id)" \\\n'
+                      "| rsync: connection refused\n\nkatydid logs ", text)
+        self.assertIn("refused", node.run(*text.splitlines()[-2].split()[1:]).stdout)
+        chat = json.loads(web.at("/chat")[0]["body"])["text"]
+        self.assertTrue(chat.startswith(titles[0] + "\n```\n") and chat.count("```") == 2 and "&lt;!channel&gt;" in chat, chat)
+        self.assertEqual([(to, message["Subject"], message["Bcc"]) for to, message in mail.got],
+                         [(["me@example.org"], title, None) for title in titles])
+        self.assertIn("| rsync: connection refused", mail.got[0][1].get_content())
+        with open(self.fleet.path("hooked"), encoding="utf-8") as file:
+            self.assertRegex(file.read(), f"(?s)^bad backup: {titles[0]}\n.*refused.*\nwell backup: {titles[1]}\n")
+        self.assertEqual((web.at("/ping")[0]["method"], web.at("/other")), ("GET", []))
+
+        self.assertRegex(node.run("notify").stdout, r"\nphone +http://\S+/topic +jobs, machines +ok .*, backup is well again\n")
+        self.assertIn("unchanged", node.run("apply", "-", stdin=node.run("export").stdout).stdout)
+        node.run("notify", "rm", "phone")
+        node.run("notify", "test", "phone", status=fleet.NOT_FOUND)
+
+    def test_a_channel_that_cannot_send_needs_a_person_and_another_tells(self):
+        node, web, mail = self.node, self.web, self.mail_server()
+        web.status = 403
+        node.run("notify", "add", "mail", f"smtp://127.0.0.1:{mail.port}/me@example.org", "--no-test")
+        refused = node.run("notify", "add", "phone", web.url.replace("//", "//me:sesame@"), status=fleet.FAILED)
+        self.assertIn("phone cannot send from nas: HTTP 403", refused.stderr)
+        self.assertIn("katydid notify test phone", node.run("status", status=fleet.FAILED).stdout)
+        self.assertNotIn("sesame", node.run("notify").stdout)
+        fleet.wait_until(lambda: mail.got, 30, "the other channel tells")
+        self.assertIn("HTTP 403", mail.got[0][1].get_content())
+        web.status = 200
+        node.run("notify", "test", "phone")
+        self.assertEqual(node.status()["problems"], [])
+
+    def test_the_machine_that_would_send_dies_and_another_tells_of_it(self):
+        nodes = {"nas": self.node, "pi": self.fleet.join("pi", self.node)}
+        self.node.run("notify", "add", "phone", f"{self.web.url}/topic", "--after", "1s", "--no-test")
+        fleet.wait_until(lambda: all(node.status()["members"]["alive"] == 2 and node.status()["jobs"] for node in nodes.values()),
+                         30, "both know each other and the channel")
+        owner = self.node.ask("owner", "notify/phone")["owner"]
+        nodes[owner].kill()
+        fleet.wait_until(self.web.titles, 60, "it is missed")
+        nodes[owner].start()
+        fleet.wait_until(lambda: len(self.web.titles()) > 1, 60, "it is back")
+        self.assertEqual(self.web.titles(), [f"{owner} is away", f"{owner} is back"])
+
+    def test_mail_goes_by_sendmail_and_no_password_goes_in_the_clear(self):
+        mail = self.mail_server()
+        self.write(".msmtprc", f"account default\nhost 127.0.0.1\nport {mail.port}\nfrom nas@example.org\n")
+        self.assertIn("there is no sendmail on nas", self.send("mailto:me@example.org", PATH=self.fleet.folder).stderr)
+        self.assertIn("STARTTLS", self.send(f"smtp://me:sesame@127.0.0.1:{mail.port}/me@example.org").stderr)
+        os.symlink(shutil.which("msmtp"), self.fleet.path("sendmail"))
+        self.assertEqual(self.send("mailto:me@example.org", PATH=self.fleet.folder).returncode, fleet.DONE)
+        self.assertEqual([(to, message["Subject"]) for to, message in mail.got], [(["me@example.org"], "a test of hand")])
+
+    def test_what_is_no_destination_is_refused_in_one_line(self):
+        for to, hint in (("me@example.org", "mailto:"), ("mailto:-oQ@x", "one mail address"), ("exec:hook", "begins with /"),
+                         ('https://x/"\nurl = y', "odd character"), ("smtp://host", "to whom"), ("slack:gopher://x", "a URL")):
+            said = self.node.run("notify", "add", "x", to, status=fleet.USAGE).stderr
+            self.assertTrue(hint in said and said.count("\n") == 1, said)
+        self.assertIn("stand in the command", self.send("exec:/bin/true").stderr)
+        self.assertIn("cannot stand in a file", self.send("file:" + self.write("kept", "exec:/bin/true")).stderr)
+        self.assertEqual(self.node.ask("notify")["items"], [])
+
+
+if __name__ == "__main__":
+    story.main()
