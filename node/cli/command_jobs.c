@@ -1,6 +1,7 @@
 // The table of commands: those that define, change and start jobs.
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
+#include "node/cli/job/crontab_dialect.h"
 #include "proto/definition_options.h"
 
 #define OPTION(name, argument, is_repeatable, help) {name, argument, is_repeatable, help},
@@ -24,9 +25,13 @@ static const struct command_option IMPORT[] = {
     {"user", "NAME", false, "the crontab of this user, or whose crontab FILE is"},
     {"system", NULL, false, "/etc/crontab and what lies in /etc/cron.d"},
     {"user-field", NULL, false, "the lines of FILE name the user in front of the command"},
-    {"node", "NAME", false, "pin the jobs to this node (default: the host name of this machine)"},
+    {"node", "NAME", false, "pin the jobs to this node (default: this machine)"},
     {"anywhere", NULL, false, "pin them to no node"},
+    {"zone", "ZONE", false, "by which time the lines go (default: that of this machine)"},
+    {"dialect", CRONTAB_DIALECT_WORDS, false, "which cron reads them (default: that of this machine)"},
     {"diff", NULL, false, "show instead what became of each line"},
+    {"disable-old", NULL, false, "after apply: comment out the lines whose jobs the fleet has"},
+    {"enable-old", NULL, false, "the way back: cron runs those lines again"},
 };
 
 static const struct command_option PAUSE[] = {

@@ -1,13 +1,13 @@
 # test_crontabs.py - a thousand crontab lines and all of this machine's: each one carried over or listed.
 #
 # A reader of its own, which shares nothing with the program, says what each line is; the job that came of it is
-# looked up in the job file. KATYDID_CRONTABS names a folder with more files, in the format of /etc/cron.d:
-# tools/check-crontabs fills one with what Debian's packages bring along.
+# looked up in the job file. tools/check-crontabs compares with the daemons themselves.
 import json
 import os
 import pwd
 import random
 import re
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -94,7 +94,7 @@ class Crontabs(unittest.TestCase):
         return {int(number): what for number, what in found}
 
     def check_file(self, path, has_users):
-        options = ["--user-field"] if has_users else ["--user", "root"]
+        options = ["--dialect", "cronie", *(["--user-field"] if has_users else ["--user", "root"])]
         with open(path, encoding="utf-8") as file:
             lines = file.read().split("\n")
         became = self.became(path, *options)
@@ -113,7 +113,7 @@ class Crontabs(unittest.TestCase):
             if is_job:
                 self.check_job(made.stdout, became[number][4:], kind, line)
             elif kind[0] == "setting":
-                self.assertRegex(became[number], "used for|env of|not carried over")
+                self.assertRegex(became[number], "env of|not carried over")
             else:
                 self.assertIn("not carried over", became[number], line)
         self.assertIn(f" {jobs} jobs,", made.stderr)
@@ -133,7 +133,7 @@ class Crontabs(unittest.TestCase):
             self.assertIn("boot: true", text)
             self.assertIn("time_limit: none", text)  # a server started at boot is not ended after a day
         else:
-            self.assertIn(kind[1].replace("\t", "\\t") if kind[1][0] != "@" else kind[1], text, line)
+            self.assertIn(" ".join(kind[1].split()), text, line)
 
     def test_a_thousand_lines_are_carried_over_or_listed(self):
         path = os.path.join(self.folder.name, "tab")
@@ -141,25 +141,16 @@ class Crontabs(unittest.TestCase):
             file.write("\n".join(made_up(random.Random(20261122))))
         self.assertGreaterEqual(self.check_file(path, has_users=False), LINES)
 
-    def test_so_are_those_of_this_machine_and_of_debian(self):
+    def test_so_are_those_of_this_machine(self):
         count = 0
-        for folder in ("/etc/cron.d", os.environ.get("KATYDID_CRONTABS", "")):
-            for name in sorted(os.listdir(folder)) if os.path.isdir(folder) else []:
-                if re.fullmatch("[A-Za-z0-9_-]+", name):
-                    count += self.check_file(os.path.join(folder, name), has_users=True)
+        for name in sorted(os.listdir("/etc/cron.d")) if os.path.isdir("/etc/cron.d") else []:
+            if re.fullmatch("[A-Za-z0-9_-]+", name):
+                count += self.check_file(shutil.copy(f"/etc/cron.d/{name}", self.folder.name), has_users=True)
         if os.path.exists("/etc/crontab"):
-            count += self.check_file("/etc/crontab", has_users=True)
-        print(f"{count} lines of files of this machine and of packages")
+            count += self.check_file(shutil.copy("/etc/crontab", self.folder.name), has_users=True)
+        print(f"{count} lines of files of this machine")
         if not count:
             self.skipTest("there is no crontab here")
-
-    def test_commands_that_would_need_more_rights_are_listed(self):
-        path = os.path.join(self.folder.name, "tab")
-        with open(path, "w", encoding="utf-8") as file:
-            file.write("0 3 * * * nobody cd /srv && sudo -n make\n0 3 * * * root sudo true\n0 3 * * * nobody pseudo sudoku\n")
-        done = self.say("import", "crontab", path, "--user-field", "--diff")
-        self.assertIn("sudo gains no rights in a job", done.stdout)
-        self.assertIn("3 lines: 2 jobs, 0 settings, 1 not carried over", done.stderr)
 
     def test_users_this_machine_has_not_are_listed(self):
         path = os.path.join(self.folder.name, "tab")

@@ -143,26 +143,26 @@ jobs:
 
     def test_an_imported_crontab_is_a_job_file(self):
         done = self.run_it("import", "crontab", "--user", "root", self.write("tab", CRONTAB), status=5)
-        self.assertIn("1 jobs, 0 settings, 2 not carried over", done.stderr)
+        self.assertIn("1 jobs, 1 settings, 1 not carried over", done.stderr)
         self.assertIn("1 job, all fine", self.run_it("check", "-", stdin=done.stdout).stdout)
-        shown = self.run_it("import", "crontab", "--user", "root", self.write("tab", CRONTAB), "--diff", status=5).stdout
-        self.assertIn("0 3 * * * tar cf /backup/srv.tar /srv\n    -> job tar", shown)
+        shown = self.run_it("import", "crontab", "--user", "root", self.write("tab", CRONTAB), "--node", "here", "--diff",
+                            status=5).stdout
+        self.assertIn("0 3 * * * tar cf /backup/srv.tar /srv\n    -> job here.root.tar", shown)
         self.assertIn("61 * * * * broken\n    -> not carried over: column 1", shown)
         self.assertIn("# nightly", done.stdout)
 
     def imported(self, text, status=5, *options):
         done = self.run_it("import", "crontab", "--user", "root", "--node", "here", self.write("tab", text), "--diff",
-                           *options, status=status)
+                           "--dialect", "cronie", *options, status=status)
         return done.stdout
 
     def test_import_lists_each_setting_that_has_no_effect(self):
-        settings = {"CRON_TZ=Mars/Olympus": "unknown time zone", "HOME=relative": "a path from / on", "USER=ann": "cron itself",
-                    "MAILFROM=a@b": "keeps output", "KATYDID_JOB=x": "katydid's own", "RANDOM_DELAY=5": "anacron"}
-        said = self.imported("\n".join(settings) + "\n0 3 * * * true\nCRON_TZ=UTC\n0 4 * * * true\n")
+        settings = {"USER=ann": "cron itself", "A-B=c": "letters, digits", "KATYDID_JOB=x": "katydid's own"}
+        said = self.imported("\n".join(settings) + "\nCRON_TZ=Mars/Olympus\n0 3 * * * true\nCRON_TZ=UTC\n0 4 * * * true\n")
         for setting, why in settings.items():
             self.assertRegex(said, rf"{setting}\n    -> not carried over: .*{why}")
         self.assertIn("0 3 * * * true\n    -> not carried over: CRON_TZ=Mars/Olympus", said)
-        self.assertIn("0 4 * * * true\n    -> job true", said)
+        self.assertIn("0 4 * * * true\n    -> job here.root.true", said)
         many = "\n".join(f"V{i}=1" for i in range(300)) + "\n0 3 * * * true\n"
         self.assertIn("0 3 * * * true\n    -> not carried over: more variables", self.imported(many))
 
@@ -181,14 +181,14 @@ jobs:
         line = f"25 6 * * * test -x /usr/sbin/anacron || {{ cd / && run-parts --report {parts}; }}"
         path = self.write("tab", line + "\n")
         said = self.run_it("import", "crontab", "--user", "root", path, "--diff").stdout
-        self.assertIn("-> job parts.daily\n", said)
+        self.assertIn(".root.parts.daily\n", said)
         self.assertIn(f"for every program of {parts}, now a_two, b-one; `katydid import crontab {parts}` makes a job of each",
                       said)
         made = self.run_it("import", "crontab", "--user", "root", path).stdout
         self.assertIn(f"# one job for every program of {parts}, now a_two, b-one", made)
         self.run_it("check", "-", stdin=made)
         each = self.run_it("import", "crontab", "--user", "root", parts, status=5)
-        self.assertIn("  a_two:\n", each.stdout)
+        self.assertIn(".root.a_two:\n", each.stdout)
         self.assertIn("3 lines: 2 jobs, 0 settings, 1 not carried over", each.stderr)
 
 

@@ -1,6 +1,8 @@
 // test_crontab.c - every line of a crontab is understood as cron understands it, or refused with the reason.
 #include "node/cli/job/crontab.h"
 #include "node/cli/job/crontab_import.h"
+#include "node/cli/job/crontab_name.h"
+#include "node/cli/job/job_defaults.h"
 #include "node/cli/job/job_set.h"
 #include "proto/name.h"
 
@@ -13,13 +15,19 @@
 
 static struct arena arena;
 
-static struct crontab parse(const char *text, bool has_users)
+static struct crontab parse_as(const char *dialect, const char *text, bool has_users)
 {
     struct crontab crontab;
     arena_deinit(&arena);
     arena.ceiling = SIZE_MAX;
-    crontab_parse(bytes_of_text(text), has_users, &arena, &crontab);
+    crontab_parse(bytes_of_text(text), (struct crontab_form){crontab_dialect_find(dialect), has_users},
+                  &arena, &crontab);
     return crontab;
+}
+
+static struct crontab parse(const char *text, bool has_users)
+{
+    return parse_as("cronie", text, has_users);
 }
 
 static void a_line_is_fields_and_a_command(void **state)
@@ -28,7 +36,7 @@ static void a_line_is_fields_and_a_command(void **state)
     struct crontab crontab = parse("*/15 9-17 * *\tmon-fri   poll --fast # no comment\n", false);
     assert_int_equal(crontab.count, 1);
     assert_int_equal(crontab.items[0].kind, CRONTAB_JOB);
-    assert_string_equal(crontab.items[0].expression, "*/15 9-17 * *\tmon-fri");
+    assert_string_equal(crontab.items[0].expression, "*/15 9-17 * * mon-fri");
     assert_string_equal(crontab.items[0].command, "poll --fast # no comment");
     assert_null(crontab.items[0].user);
     assert_null(crontab.items[0].input);
@@ -88,6 +96,71 @@ static void what_makes_no_sense_says_where(void **state)
     }
 }
 
+static void each_daemon_reads_a_line_in_its_own_way(void **state)
+{
+    (void)state;
+    static const char *const CASES[][4] = {
+        // dialect, line; then expression and command, or NULL and a part of the reason
+        {"debian", "0~59 3 * * * x", "0 3 * * *", "x"},
+        {"cronie", "0~59 3 * * * x", "0~59 3 * * *", "x"},
+        {"debian", "0 3 * * 1#2 x", "0 3 * * 1", "x"},
+        {"debian", "*/90 * * * * x", "0 * * * *", "x"},
+        {"debian", "0 22-2 * * * x", NULL, "never ran"},
+        {"debian", "0 22-2,5 * * * x", "0 5 * * *", "x"},
+        {"busybox", "0 22-2 * * * x", "0 22-2 * * *", "x"},
+        {"debian", "0 0 L * * x", NULL, "never ran"},
+        {"supercronic", "0 0 L * * x", "0 0 L * *", "x"},
+        {"debian", "0 0 * * monday x", NULL, "never ran"},
+        {"debian", "5/20 * * * * x", NULL, "never ran"},
+        {"busybox", "5/20 * * * * x", "5 * * * *", "x"},
+        {"supercronic", "5/20 * * * * x", "5/20 * * * *", "x"},
+        {"debian", "0 0 */10 * mon x", "0 0 */10 * mon", "x"},
+        {"debian", "0 0 2,*/10 * mon x", "0 0 1-2,11,21,31 * mon", "x"},
+        {"debian", "0 0 */40 * mon x", "0 0 1 * +mon", "x"},
+        {"busybox", "0 0 */10 * mon x", "0 0 10,20,30 * mon", "x"},
+        {"busybox", "0 0 13 * 0-6 x", "0 0 13 * +0-6", "x"},
+        {"supercronic", "0 0 */10 * mon x", "0 0 1,11,21,31 * mon", "x"},
+        {"busybox", "0 0 * * 7 x", NULL, "no weekday 7"},
+        {"debian", "*/10 * * * * * x", NULL, "--dialect supercronic"},
+        {"supercronic", "*/10 * * * * * x", "*/10 * * * *", "x"},
+        {"supercronic", "*/10 * * * * * * x", "*/10 * * * * *", "x"},
+        {"supercronic", "0 0 * * * 2030 x", NULL, "years"},
+        {"debian", "@daily a \\\\ \\b \\\\%c", "@daily", "a \\ \\b \\"},
+        {"busybox", "0 4 * * * date +%F \\\n> day", "0 4 * * *", "date +%F > day"},
+        {"busybox", "0 4 * * * echo a#b", "0 4 * * *", "echo a"},
+        {"supercronic", "@daily date +\\%F%", "@daily", "date +\\%F%"},
+        {"debian", "0 3 * * * -n x", NULL, "--dialect cronie"},
+        {"cronie", "-0 3 * * * -n x", "0 3 * * *", "x"},
+        {"debian", "@every_minute x", NULL, "--dialect bsd"},
+        {"bsd", "@every_minute -s -q x", "@every_minute", "x"},
+        {"debian", "@monthly 15 cron.monthly run-parts /x", NULL, "anacron"},
+        {"debian", "1 5 cron.daily run-parts /x", NULL, "anacron"},
+        {"debian", "MAILTO=", NULL, "without a value"},
+        {"busybox", "A=b", NULL, "ignores"},
+        {"debian", CRONTAB_OFF "@daily x", "@daily", "x"},
+    };
+    for (size_t i = 0; i < COUNT_OF(CASES); i++) {
+        const struct crontab_item *item = parse_as(CASES[i][0], CASES[i][1], false).items;
+        if (item->kind != (CASES[i][2] ? CRONTAB_JOB : CRONTAB_REFUSED))
+            fail_msg("%s: %s: %s", CASES[i][0], CASES[i][1], item->reason ? item->reason : "taken");
+        if (!CASES[i][2] && !strstr(item->reason, CASES[i][3]))
+            fail_msg("%s: %s: %s", CASES[i][0], CASES[i][1], item->reason);
+        if (!CASES[i][2])
+            continue;
+        assert_string_equal(item->expression, CASES[i][2]);
+        assert_string_equal(item->command, CASES[i][3]);
+    }
+}
+
+static void bsd_has_groups_and_pauses(void **state)
+{
+    (void)state;
+    const struct crontab_item *item = parse_as("bsd", "@300 root:wheel x\n", true).items;
+    assert_int_equal(item->pause_ms, 300000);
+    assert_string_equal(item->user, "root");
+    assert_non_null(strstr(item->note, ":wheel"));
+}
+
 static void jobs_are_called_after_what_they_run(void **state)
 {
     (void)state;
@@ -95,60 +168,130 @@ static void jobs_are_called_after_what_they_run(void **state)
         {"/usr/local/bin/backup --all", "backup"},
         {"cd /srv && ./run.sh", "run.sh"},
         {"test -x /usr/sbin/anacron || { cd / && run-parts --report /etc/cron.daily; }", "run-parts"},
-        {"[ -x /a ] && /a/b.pl", "b.pl"},
-        {"A=1 nice ionice -c3", "-c3"},
+        {"if [ -x /a ]; then /a/b.pl; fi", "b.pl"},
+        {"A=/b/c nice -n 5 ionice -c3 timeout 10m 7za a", "7za"},
+        {"sudo -n -u www-data /usr/bin/php8.2 -f /srv/cron.php > /dev/null", "cron.php"},
+        {"flock -w 5 /run/lock/x bash -lc 'cd /srv && make'", "make"},
+        {"command -v debian-sa1 > /dev/null 2>&1 && debian-sa1 1 1", "debian-sa1"},
+        {"perl -e 'sleep int(rand(43200))' && certbot -q renew", "certbot"},
+        {". $HOME/.profile; python3 -m tidy", "tidy"},
+        {"source /opt/nightly.sh", "nightly.sh"},
+        {"sleep 30", "sleep"},
         {"/", "job"},
         {"\"/opt/x y\"", "x"},
     };
     for (size_t i = 0; i < COUNT_OF(CASES); i++) {
         char name[64];
         crontab_name(CASES[i][0], name, sizeof name);
-        if (i != 4) // options are not looked at: whatever it is, it is a name
-            assert_string_equal(name, CASES[i][1]);
-        assert_true(name_is_valid(bytes_of_text(name)));
+        assert_string_equal(name, CASES[i][1]);
     }
 }
 
-// What comes out is a job file that `apply` takes, with as many jobs as were counted.
-static void an_import_is_a_job_file(void **state)
+static struct crontab_import import;
+static struct job_set set;
+static struct buffer file;
+
+static void forget_import(void)
 {
-    (void)state;
-    struct crontab_import import = {0};
-    struct job_set set = {0};
-    struct job_file_error error;
-    struct buffer file = {0};
-    const struct crontab_import_source source = {.path = "x", .user = "ops", .node = "nas", .zone = "UTC"};
-    const struct job_schema_context context = {.zone = "UTC", .user = "nobody"};
-    crontab_import_text(&import, &source,
-                        bytes_of_text("# a\x01 \xff comment: [\nMAILTO=a@b\nSHELL=/bin/bash\nZ=\"q \\\" '\"\n"
-                                      "0 3 * * * tar c /srv%in%put\n0 3 * * * tar c /etc\n@reboot x\n"
-                                      "@every 5m y\n*/5 * * * fri-mon \xc3\xa4\nnonsense\n"));
-    buffer_add(&file, "katydid: 1\njobs:\n", 17);
-    buffer_add(&file, import.yaml.data, import.yaml.size);
-    if (!job_set_add(&set, buffer_view(&file), &context, &error))
-        fail_msg("%zu:%zu %s\n%.*s", error.place.line, error.place.column, error.text, (int)file.size,
-                 (const char *)file.data);
-    assert_int_equal(import.line_count, 9);
-    assert_int_equal(import.job_count, 5);
-    assert_int_equal(import.setting_count, 2);
-    assert_int_equal(import.left_count, 2);
-    assert_int_equal(set.job_count, 5);
-    assert_true(job_set_has_job(&set, "main", "tar") && job_set_has_job(&set, "main", "tar-2"));
-    assert_string_equal(set.jobs[0].definition.user, "ops");
-    assert_string_equal(set.jobs[0].definition.node, "nas");
-    assert_string_equal(set.jobs[0].definition.standard_input, "in\nput\n");
-    assert_string_equal(set.jobs[0].definition.argv[0], "/bin/bash");
-    assert_int_equal(set.jobs[2].definition.triggers[0].kind, DEFINITION_BOOT);
-    assert_int_equal(set.jobs[3].definition.triggers[0].period_ms, 300000);
     job_set_deinit(&set);
     buffer_deinit(&file);
     crontab_import_deinit(&import);
+}
+
+// What comes out is a job file that `apply` takes, with the very jobs that were made.
+static const struct definition *import_as(const char *dialect, const char *machine, const char *text)
+{
+    struct job_file_error error;
+    const struct crontab_job_source source = {crontab_dialect_find(dialect), "x", "ops", machine,
+                                              .zone = "Europe/Berlin"};
+    forget_import();
+    crontab_import_text(&import, &source, bytes_of_text(text));
+    job_defaults_print_file(buffer_view(&import.yaml), &file);
+    if (!job_set_add(&set, buffer_view(&file), &(struct job_schema_context){0}, &error))
+        fail_msg("%zu:%zu %s\n%.*s", error.place.line, error.place.column, error.text, (int)file.size,
+                 (const char *)file.data);
+    buffer_add_u8(&file, 0);
+    buffer_add_u8(&import.notes, 0);
+    assert_int_equal(set.job_count, import.job_count);
+    for (size_t i = 0; i < set.job_count; i++) {
+        struct definition read = set.jobs[i].definition;
+        read.need_count = 0;
+        const struct hash made = definition_content(&import.jobs[i].definition),
+                          again = definition_content(&read);
+        assert_true(hash_equal(&made, &again));
+    }
+    return &set.jobs[0].definition;
+}
+
+static void an_import_is_a_job_file(void **state)
+{
+    (void)state;
+    const struct definition *first = import_as(
+        "cronie", "nas",
+        "# a\x01 \xff comment: [\n# \xe2\x80\xa8  x: {\xc2\x85y\nMAILTO=a@b\nSHELL=/bin/bash\nZ=\"q \\ "
+        "'\"\n0 3 * * * tar c /srv%in%put\n0 3 * * * tar c /etc\n"
+        "A.B=c\n@reboot x\n*/5 * * * mon \xc3\xa4\nnonsense\n");
+    assert_int_equal(import.line_count, 9);
+    assert_int_equal(import.job_count, 4);
+    assert_int_equal(import.setting_count, 4);
+    assert_int_equal(import.left_count, 1);
+    assert_string_equal(first->name, "nas.ops.tar");
+    assert_string_equal(first->user, "ops");
+    assert_string_equal(first->node, "nas");
+    assert_string_equal(first->standard_input, "in\nput\n");
+    assert_string_equal(first->argv[0], "/bin/bash");
+    assert_int_equal(set.jobs[2].definition.triggers[0].kind, DEFINITION_BOOT);
+}
+
+static void the_habits_of_cron_are_said_once(void **state)
+{
+    (void)state;
+    import_as("debian", "nas", "HOME=/srv\n@reboot a\n@daily b\nHOME=/opt\n@daily c\n");
+    assert_string_equal(
+        (const char *)file.data,
+        "katydid: 1\ndefaults:\n  zone: Europe/Berlin\n  catch_up: none\n  user: ops\n  directory: /srv\n"
+        "  env:\n    HOME: /srv\n    PATH: \"/usr/bin:/bin\"\n  node: nas\n  time_limit: none\n  background: "
+        "keep\n"
+        "  privileges: gain\n  busy: allow\n  on_lost: report\njobs:\n\n  # x\n"
+        "  nas.ops.a:\n    boot: true\n    shell: a\n  nas.ops.b:\n    cron: \"@daily\"\n    shell: b\n"
+        "  nas.ops.c:\n    cron: \"@daily\"\n    shell: c\n    directory: /opt\n"
+        "    env:\n      HOME: /opt\n      PATH: \"/usr/bin:/bin\"\n");
+}
+
+static void settings_mean_what_the_daemon_makes_of_them(void **state)
+{
+    (void)state;
+    static const char TEXT[] = "CRON_TZ=UTC\nRANDOM_DELAY=5\n0 9 * * * x\n";
+    assert_string_equal(import_as("debian", "nas", TEXT)->zone, "Europe/Berlin");
+    assert_non_null(strstr((const char *)import.notes.data, "ignores CRON_TZ"));
+    assert_int_equal(set.jobs[0].definition.jitter_ms, 0);
+    assert_string_equal(import_as("cronie", "nas", TEXT)->zone, "UTC");
+    assert_int_equal(set.jobs[0].definition.jitter_ms, 300000);
+    const struct definition *job = import_as("busybox", "nas", TEXT);
+    assert_true(job->busy == DEFINITION_BUSY_SKIP && job->gap == DEFINITION_GAP_SKIP &&
+                !job->environment_count);
+    assert_int_equal(import_as("supercronic", "nas", "@daily x\nA=b\n")->environment_count, 1);
+}
+
+static void names_stay_when_lines_come_and_differ_between_machines(void **state)
+{
+    (void)state;
+    char name[NAME_ROOM], machine[NAME_ROOM] = "";
+    import_as("debian", "nas", "@daily tar a\n@daily tar c\n");
+    strcpy(name, set.jobs[1].definition.name);
+    import_as("debian", "nas", "@daily tar a\n@daily tar b\n@weekly tar c\n@daily tar c\n@daily tar c\n");
+    assert_string_equal(set.jobs[2].definition.name, name);
+    memset(machine, 'm', LIMIT_NAME_SIZE_MAX);
+    strcpy(name, import_as("debian", machine, "@daily tar a\n")->name);
+    machine[LIMIT_NAME_SIZE_MAX - 1] = 'n';
+    assert_string_not_equal(import_as("debian", machine, "@daily tar a\n")->name, name);
 }
 
 static int forget(void **state)
 {
     (void)state;
     arena_deinit(&arena);
+    forget_import();
     return 0;
 }
 
@@ -161,7 +304,12 @@ int main(void)
         cmocka_unit_test(settings_hold_for_the_lines_below),
         cmocka_unit_test(what_makes_no_sense_says_where),
         cmocka_unit_test(jobs_are_called_after_what_they_run),
+        cmocka_unit_test(each_daemon_reads_a_line_in_its_own_way),
+        cmocka_unit_test(bsd_has_groups_and_pauses),
         cmocka_unit_test(an_import_is_a_job_file),
+        cmocka_unit_test(the_habits_of_cron_are_said_once),
+        cmocka_unit_test(settings_mean_what_the_daemon_makes_of_them),
+        cmocka_unit_test(names_stay_when_lines_come_and_differ_between_machines),
     };
     return cmocka_run_group_tests(tests, NULL, forget);
 }

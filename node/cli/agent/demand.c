@@ -159,12 +159,27 @@ static int check_parts(const struct definition *definition, size_t matching)
     return COMMAND_DONE;
 }
 
+// It may join later; most likely its name was mistyped, or is that of its host.
+static void notice_stranger(const struct definition *definition, struct demand_nodes *nodes)
+{
+    for (size_t i = 0; i < nodes->count; i++)
+        if (strcmp(nodes->members[i].name, definition->node) == 0)
+            return;
+    if (strcmp(nodes->stranger, definition->node) != 0)
+        print_notice(
+            "%s is no member, so its jobs cannot run until it joins; `katydid members` has the names",
+            definition->node);
+    memcpy(nodes->stranger, definition->node, sizeof nodes->stranger);
+}
+
 int demand_check_among(struct session *session, const struct definition *definition,
                        struct demand_nodes *nodes)
 {
-    if (!definition->demand.count && !definition->parts.kind)
+    if (!definition->demand.count && !definition->parts.kind && !definition->node[0])
         return COMMAND_DONE;
     int status = nodes->is_asked ? COMMAND_DONE : ask(&session->client, nodes);
+    if (status == COMMAND_DONE && definition->node[0])
+        notice_stranger(definition, nodes);
     if (status == COMMAND_DONE && definition->demand.count)
         status = check_room(session, definition, nodes);
     return status == COMMAND_DONE ? check_parts(definition, count_matching(session, definition, nodes))

@@ -13,6 +13,7 @@ struct demand_nodes { // zeroed at first; the agent is asked when the first job 
     size_t count, capacity;
     struct arena arena; // what they point into
     bool is_asked;
+    char stranger[NAME_ROOM]; // the last of which it was said that it is no member
 };
 
 // A command_status; a refusal names the nearest node on stderr. The session is one that signs.

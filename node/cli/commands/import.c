@@ -2,6 +2,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,28 +13,46 @@
 #include "node/cli/agent/place.h"
 #include "node/cli/agent/trust.h"
 #include "node/cli/commands.h"
-#include "node/cli/job/crontab_import.h"
+#include "node/cli/commands/import_old.h"
+#include "node/cli/job/crontab_place.h"
 #include "node/cli/job/job_defaults.h"
-#include "node/cli/job/job_set.h"
 #include "node/cli/job/run_parts.h"
 #include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
 #include "proto/name.h"
 
-#define SPOOL  "/var/spool/cron/crontabs"
-#define SYSTEM "/etc/crontab"
-#define DROPS  "/etc/cron.d"
+enum { NOTES_SHOWN_MAX = 20 };
 
-enum { PATH_ROOM = 4096 };
+struct task {
+    const struct command_line *line;
+    struct crontab_import import;
+    struct crontab_job_source source; // of the file at hand
+    char path[PATH_MAX];              // what was named; "": nothing
+    char machine[NAME_ROOM];
+    struct zone_file zone;
+    const char *sign; // of the dialect
+    bool switches;    // old lines off or on
+};
 
-static int take_file(struct crontab_import *import, struct crontab_import_source *source, const char *path)
+// ---- files and folders ----
+
+static int take_file(struct task *task, const char *path)
 {
+    struct crontab_job_source source = task->source;
+    enum crontab_place_kind place = crontab_place_of(path);
+    const char *why = crontab_place_why_ignored(source.dialect, path);
     struct buffer text = {0};
-    int status = job_set_read_text(path, &text);
-    if (status == COMMAND_DONE) {
-        source->path = path;
-        crontab_import_text(import, source, buffer_view(&text));
+    if (why && !command_line_has(task->line, "enable-old")) {
+        crontab_import_leave(&task->import, path, why);
+        return COMMAND_DONE;
     }
+    source.path = path;
+    source.is_installed = place != CRONTAB_PLACE_ELSEWHERE;
+    if (place == CRONTAB_PLACE_OF_PERSON)
+        source.user = strrchr(path, '/') + 1;
+    int status = crontab_place_read(path, &text);
+    if (status == COMMAND_DONE)
+        crontab_import_text(&task->import, &source, buffer_view(&text));
     buffer_deinit(&text);
     return status;
 }
@@ -52,14 +71,17 @@ static const char *part_expression(const char *directory)
 static int is_listed(const struct dirent *entry)
 {
     return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
-           strcmp(entry->d_name, ".placeholder") != 0;
+           strcmp(entry->d_name, ".placeholder") != 0 && strcmp(entry->d_name, "cron.update") != 0;
 }
 
-// Why cron passes it over; NULL: it does not.
-static const char *why_ignored(const char *path, const char *name, bool is_program)
+// Why it is passed over; NULL: it is not.
+static const char *why_ignored(const struct task *task, const char *path, bool is_program)
 {
+    const char *name = strrchr(path, '/') + 1;
     struct stat status;
-    if (!run_parts_is_name(name))
+    if (is_program ? !run_parts_is_name(name)
+                   : crontab_place_of(path) != CRONTAB_PLACE_OF_PERSON &&
+                         !crontab_dialect_reads(task->source.dialect, name))
         return "cron ignores files with such names";
     if (stat(path, &status) != 0 || !S_ISREG(status.st_mode))
         return "it is no file";
@@ -68,34 +90,29 @@ static const char *why_ignored(const char *path, const char *name, bool is_progr
 }
 
 // One entry of a folder of crontabs, or with `expression` of a folder of programs.
-static int take_entry(struct crontab_import *import, struct crontab_import_source *source, const char *path,
-                      const char *expression)
+static int take_entry(struct task *task, const char *path, const char *expression)
 {
-    const char *name = strrchr(path, '/') + 1, *why = why_ignored(path, name, expression != NULL);
-    if (why) {
-        crontab_import_leave(import, path, why);
-        return COMMAND_DONE;
-    }
-    source->name_hint = expression ? NULL : name;
-    if (!expression)
-        return take_file(import, source, path);
-    source->path = path;
-    crontab_import_part(import, source, path, expression);
-    return COMMAND_DONE;
+    struct crontab_job_source source = task->source;
+    const char *why = why_ignored(task, path, expression != NULL);
+    source.path = path;
+    if (why)
+        crontab_import_leave(&task->import, path, why);
+    else if (expression)
+        crontab_import_part(&task->import, &source, expression);
+    return why || expression ? COMMAND_DONE : take_file(task, path);
 }
 
-static int take_folder(struct crontab_import *import, struct crontab_import_source *source,
-                       const char *folder, bool is_parts)
+static int take_folder(struct task *task, const char *folder)
 {
     struct dirent **entries;
     int count = scandir(folder, &entries, is_listed, alphasort), status = COMMAND_DONE;
     if (count < 0)
         return print_failure("%s: %s", folder, strerror(errno));
     for (int i = 0; i < count; i++) {
-        char path[PATH_ROOM];
-        snprintf(path, sizeof path, "%s/%s", folder, entries[i]->d_name);
+        char *path = print_new("%s/%s", folder, entries[i]->d_name);
         if (status == COMMAND_DONE)
-            status = take_entry(import, source, path, is_parts ? part_expression(folder) : NULL);
+            status = take_entry(task, path, part_expression(folder));
+        free(path);
         free(entries[i]);
     }
     free(entries);
@@ -104,92 +121,161 @@ static int take_folder(struct crontab_import *import, struct crontab_import_sour
 
 // ---- which crontabs ----
 
-static int take_system(struct crontab_import *import, struct crontab_import_source *source)
+static void tell_of_persons(struct task *task, const char *spool)
 {
+    struct dirent **entries;
+    int count = spool ? scandir(spool, &entries, is_listed, alphasort) : -1;
+    if (count > 0)
+        crontab_import_note(&task->import,
+                            "users have crontabs too, like %s: `katydid import crontab %s` takes all",
+                            entries[0]->d_name, spool);
+    for (int i = 0; i < count; i++)
+        free(entries[i]);
+    if (count >= 0)
+        free(entries);
+}
+
+static int take_system(struct task *task)
+{
+    const char *spool = crontab_place_spool();
     int status = COMMAND_DONE;
-    if (access(SYSTEM, F_OK) == 0)
-        status = take_file(import, source, SYSTEM);
-    if (status == COMMAND_DONE && access(DROPS, F_OK) == 0)
-        status = take_folder(import, source, DROPS, false);
+    if (access(CRONTAB_PLACE_SYSTEM, F_OK) == 0)
+        status = take_file(task, CRONTAB_PLACE_SYSTEM);
+    if (status == COMMAND_DONE && access(CRONTAB_PLACE_DROPS, F_OK) == 0)
+        status = take_folder(task, CRONTAB_PLACE_DROPS);
+    if (status == COMMAND_DONE && spool && task->source.dialect->kind == CRONTAB_DIALECT_BUSYBOX)
+        return take_folder(task, spool); // it has no others
+    tell_of_persons(task, spool);
     return status;
 }
 
-static int take_person(struct crontab_import *import, struct crontab_import_source *source, const char *user)
+static int take_person(struct task *task, const char *user)
 {
-    char path[PATH_ROOM];
-    if (!name_is_valid(bytes_of_text(user)))
-        return print_usage("--user %s: that is no name of a user", user);
-    snprintf(path, sizeof path, SPOOL "/%s", user);
-    if (access(path, F_OK) != 0)
-        return print_failure("%s has no crontab here (%s: %s)", user, path, strerror(errno));
-    source->user = user;
-    return take_file(import, source, path);
+    const char *spool = crontab_place_spool();
+    if (!spool)
+        return print_failure("%s has no crontab here: nobody has", user);
+    snprintf(task->path, sizeof task->path, "%s/%s", spool, user);
+    task->source.user = user;
+    if (access(task->path, R_OK) == 0)
+        return take_file(task, task->path);
+    if (errno != EACCES)
+        return print_failure("%s has no crontab here (%s: %s)", user, task->path, strerror(errno));
+    if (strcmp(user, place_login()) != 0)
+        return print_failure("only root and %s may read the crontab of %s", user, user);
+    return take_file(task, CRONTAB_PLACE_OWN);
 }
 
-// Files below /etc name the user on each line; others belong to somebody.
-static bool names_users(const struct command_line *line, const char *path)
+// Whose lines they are, where neither they nor their place say it.
+static int find_owner(struct task *task, const char *path, bool is_folder)
 {
-    return command_line_has(line, "user-field") || strncmp(path, "/etc/cron", 9) == 0;
+    const char *user = command_line_find(task->line, "user");
+    enum crontab_place_kind place = crontab_place_of(path);
+    bool is_parts = is_folder && part_expression(path);
+    if (place == CRONTAB_PLACE_OF_PERSON)
+        return !user || (!is_folder && strcmp(user, strrchr(path, '/') + 1) == 0)
+                   ? COMMAND_DONE
+                   : print_usage("a crontab there is of the user it is called after; leave --user out");
+    if (is_parts && task->switches)
+        return print_usage("these are programs and no lines; run-parts passes one over after `chmod -x`");
+    if (!is_parts &&
+        (command_line_has(task->line, "user-field") || name_fits("/etc/cron*", path) || (is_folder && !user)))
+        return user ? print_usage("--user goes with a crontab that names no users; the lines of this one do")
+                    : COMMAND_DONE;
+    task->source.user = user ? user : is_parts ? "root" : place_user(); // as cron runs these folders
+    return task->source.user ? COMMAND_DONE
+                             : print_usage("as root, say whose crontab this is: --user NAME, or --user-field "
+                                           "if its lines name the user");
 }
 
-static int take_path(const struct command_line *line, struct crontab_import *import,
-                     struct crontab_import_source *source, const char *path)
+static int take_path(struct task *task, const char *path)
 {
-    struct stat status;
-    if (stat(path, &status) != 0)
+    struct stat about = {0};
+    bool is_input = strcmp(path, "-") == 0;
+    if (is_input && task->switches)
+        return print_usage("standard input cannot be changed; name the file, or --user NAME");
+    if (!is_input && stat(path, &about) != 0)
         return print_failure("%s: %s", path, strerror(errno));
-    bool is_folder = S_ISDIR(status.st_mode);
-    const char *user = command_line_find(line, "user");
-    if (is_folder && part_expression(path))
-        source->user = user ? user : "root"; // as cron runs these folders
-    else if (!names_users(line, path) && !(is_folder && !user))
-        source->user = user ? user : place_user();
-    else if (user)
-        return print_usage("--user goes with a crontab that names no users; the lines of this one do");
-    if (!source->user && !is_folder && !names_users(line, path))
-        return print_usage(
-            "as root, say whose crontab this is: --user NAME, or --user-field if its lines name "
-            "the user");
-    return is_folder ? take_folder(import, source, path, part_expression(path) != NULL)
-                     : take_file(import, source, path);
+    int status = find_owner(task, path, S_ISDIR(about.st_mode));
+    if (status != COMMAND_DONE)
+        return status;
+    return S_ISDIR(about.st_mode) ? take_folder(task, path) : take_file(task, path);
 }
 
-static int take_sources(const struct command_line *line, struct crontab_import *import,
-                        struct crontab_import_source *source)
+static int take_sources(struct task *task)
 {
-    const char *path = command_line_argument(line, 1), *user = command_line_find(line, "user");
-    bool is_system = command_line_has(line, "system");
-    if (path && is_system)
-        return print_usage("a file and --system together; choose one");
-    if (is_system && user)
-        return print_usage("--user and --system together; choose one");
-    if (is_system)
-        return take_system(import, source);
-    if (path)
-        return take_path(line, import, source, path);
-    if (user)
-        return take_person(import, source, user);
-    return print_usage("which crontab? write a FILE, --user NAME or --system");
+    const char *user = command_line_find(task->line, "user");
+    if (user && !name_is_valid(bytes_of_text(user)))
+        return print_usage("--user %s: that is no name of a user", user);
+    if (command_line_has(task->line, "system"))
+        return task->path[0] ? print_usage("a file and --system together; choose one") : take_system(task);
+    if (task->path[0])
+        return take_path(task, task->path);
+    return user ? take_person(task, user)
+                : print_usage("which crontab? write a FILE, --user NAME or --system");
 }
 
 // ---- what came of it ----
 
-static void print_result(const struct command_line *line, const struct crontab_import *import)
+static void print_notes(struct bytes notes)
 {
-    if (command_line_has(line, "diff")) {
+    for (size_t count = 0; notes.size && count < NOTES_SHOWN_MAX; count++) {
+        size_t size = (size_t)((const uint8_t *)memchr(notes.data, '\n', notes.size) - notes.data);
+        print_notice("%.*s", (int)size, (const char *)notes.data);
+        notes = bytes_of(notes.data + size + 1, notes.size - size - 1);
+    }
+    if (notes.size)
+        print_notice("there are more such notes; --diff shows each at its line");
+}
+
+static bool has_running_lines(const struct crontab_import *import)
+{
+    for (size_t i = 0; i < import->job_count; i++)
+        if (!import->jobs[i].item->is_off)
+            return true;
+    return false;
+}
+
+static void tell_of_old(const struct task *task)
+{
+    if (!has_running_lines(&task->import))
+        return;
+    if (!task->import.jobs[0].item->line)
+        print_notice("run-parts goes on running these programs; after apply take the line that calls it out");
+    else if (strcmp(task->path, "-") == 0)
+        print_notice("cron goes on running these lines; after apply `katydid import crontab --user %s "
+                     "--disable-old` ends that",
+                     task->source.user ? task->source.user : "NAME");
+    else
+        print_notice(
+            "cron goes on running these lines; after apply the same command with --disable-old ends that");
+}
+
+// What was left is said too, so that it is seen even when the file goes straight into `apply -`.
+static int print_result(const struct task *task)
+{
+    const struct crontab_import *import = &task->import;
+    struct buffer file = {0};
+    if (command_line_has(task->line, "diff")) {
         print_lines(buffer_view(&import->map));
         putchar('\n');
     } else {
-        struct buffer file = {0};
         job_defaults_print_file(buffer_view(&import->yaml), &file);
         fwrite(file.data, 1, file.size, stdout);
-        buffer_deinit(&file);
     }
-    // Says what was left, so that it is seen even when the file goes straight into `apply -`.
+    buffer_deinit(&file);
+    fflush(stdout);
+    if (!command_line_has(task->line, "dialect"))
+        print_notice("read as %s does (%s%s); --dialect says otherwise", task->source.dialect->daemon,
+                     task->sign ? "there is " : "no daemon is installed", task->sign ? task->sign : "");
+    print_notes(buffer_view(&import->notes));
     print_notice("%zu lines: %zu jobs, %zu settings, %zu not carried over%s", import->line_count,
                  import->job_count, import->setting_count, import->left_count,
                  import->left_count ? "; --diff shows each with its reason" : "");
+    tell_of_old(task);
+    return import->left_count ? COMMAND_PARTIAL : COMMAND_DONE;
 }
+
+// ---- what this machine is ----
 
 // This machine as its fleet calls it; before it is in one, as it calls itself.
 static void find_own_name(const struct command_line *line, char ret_name[NAME_ROOM])
@@ -202,26 +288,111 @@ static void find_own_name(const struct command_line *line, char ret_name[NAME_RO
     free(directory);
 }
 
+// As it was typed, unless that is another way to a place where cron looks.
+static void find_path(struct task *task)
+{
+    const char *typed = command_line_argument(task->line, 1);
+    size_t size = typed ? strnlen(typed, sizeof task->path - 1) : 0;
+    while (size > 1 && typed[size - 1] == '/')
+        size--;
+    snprintf(task->path, sizeof task->path, "%.*s", (int)size, typed ? typed : "");
+    char *real = strcmp(task->path, "-") != 0 ? realpath(task->path, NULL) : NULL;
+    if (real && crontab_place_of(task->path) == CRONTAB_PLACE_ELSEWHERE &&
+        crontab_place_of(real) != CRONTAB_PLACE_ELSEWHERE)
+        snprintf(task->path, sizeof task->path, "%s", real);
+    free(real);
+}
+
+static int find_dialect(struct task *task)
+{
+    const char *word = command_line_find(task->line, "dialect");
+    task->source.dialect =
+        word ? crontab_dialect_find(word) : crontab_dialect_detect(task->path, &task->sign);
+    return task->source.dialect ? COMMAND_DONE
+                                : print_usage("--dialect %s: write one of " CRONTAB_DIALECT_WORDS, word);
+}
+
+// A daemon of the system knows nothing of the $TZ of who types; one in a container shares it.
+static int find_zone(struct task *task)
+{
+    const char *typed = command_line_find(task->line, "zone"), *variable = getenv("TZ");
+    char why[ZONE_FILE_WHY_ROOM];
+    if (typed && !zone_file_open_typed(typed, &task->zone, why))
+        return print_usage("--zone %s: %s", typed, why);
+    if (!typed && !zone_file_find_own(task->source.dialect->path ? NULL : variable, &task->zone, why) &&
+        !task->switches)
+        return print_failure("%s; say with --zone by which time the lines go", why);
+    if (task->source.is_anywhere && strcmp(task->zone.name, "local") == 0 && !task->switches)
+        return print_failure("the time zone of this machine has no name; for other nodes say it with --zone");
+    if (!typed && variable && *variable && task->source.dialect->path &&
+        strcmp(variable, task->zone.name) != 0)
+        crontab_import_note(
+            &task->import,
+            "cron goes by the time zone of the machine, %s, and not by your TZ; --zone says otherwise",
+            task->zone.name);
+    task->source.zone = task->zone.name;
+    return COMMAND_DONE;
+}
+
+static int find_machine(struct task *task)
+{
+    char own[NAME_ROOM];
+    find_own_name(task->line, own);
+    memcpy(task->machine, own, sizeof own);
+    int status = option_name(task->line, "node", task->machine);
+    task->source.machine = task->machine;
+    task->source.is_here = strcmp(own, task->machine) == 0 && !task->source.is_anywhere;
+    return status;
+}
+
+static int check_options(const struct command_line *line)
+{
+    static const char *const PAIRS[][2] = {{"node", "anywhere"},
+                                           {"user", "system"},
+                                           {"disable-old", "enable-old"},
+                                           {"disable-old", "diff"},
+                                           {"enable-old", "diff"}};
+    for (size_t i = 0; i < COUNT_OF(PAIRS); i++)
+        if (command_line_has(line, PAIRS[i][0]) && command_line_has(line, PAIRS[i][1]))
+            return print_usage("--%s and --%s together; choose one", PAIRS[i][0], PAIRS[i][1]);
+    return COMMAND_DONE;
+}
+
+static int prepare(struct task *task)
+{
+    int status = check_options(task->line);
+    find_path(task);
+    if (status == COMMAND_DONE)
+        status = find_dialect(task);
+    if (status == COMMAND_DONE)
+        status = find_machine(task);
+    if (status == COMMAND_DONE)
+        status = find_zone(task);
+    if (status == COMMAND_DONE)
+        task->source.session =
+            crontab_job_read_session(task->source.dialect, task->source.is_here, &task->import.arena);
+    return status;
+}
+
+static int import_crontabs(const struct command_line *line)
+{
+    bool disables = command_line_has(line, "disable-old"), enables = command_line_has(line, "enable-old");
+    struct task task = {line, .source.is_anywhere = command_line_has(line, "anywhere"),
+                        .switches = disables || enables};
+    int status = prepare(&task);
+    if (status == COMMAND_DONE)
+        status = take_sources(&task);
+    if (status == COMMAND_DONE)
+        status = disables  ? import_old_disable(line, &task.import)
+                 : enables ? import_old_enable(&task.import)
+                           : print_result(&task);
+    crontab_import_deinit(&task.import);
+    return status;
+}
+
 int commands_import(const struct command_line *line)
 {
-    struct crontab_import import = {0};
-    const struct zone_file zone = zone_file_local();
-    char node[NAME_ROOM];
-    bool is_anywhere = command_line_has(line, "anywhere"), is_here = !command_line_has(line, "node");
     if (strcmp(command_line_argument(line, 0), "crontab") != 0)
         return print_usage("import knows crontabs only: `katydid import crontab FILE`");
-    if (is_anywhere && !is_here)
-        return print_usage("--node and --anywhere together; choose one");
-    find_own_name(line, node);
-    int status = option_name(line, "node", node);
-    struct crontab_import_source source = {
-        .node = is_anywhere ? NULL : node, .zone = zone.name, .checks_users = is_here && !is_anywhere};
-    if (status == COMMAND_DONE)
-        status = take_sources(line, &import, &source);
-    if (status == COMMAND_DONE) {
-        print_result(line, &import);
-        status = import.left_count ? COMMAND_PARTIAL : COMMAND_DONE;
-    }
-    crontab_import_deinit(&import);
-    return status;
+    return import_crontabs(line);
 }

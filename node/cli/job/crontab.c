@@ -2,61 +2,125 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
-#include "node/core/calendar/cron.h"
-#include "node/core/calendar/shorthand.h"
-#include "node/core/calendar/trigger_error.h"
+#include "node/cli/job/crontab_times.h"
 #include "proto/name.h"
+
+enum {
+    WORD_COUNT_MAX = 8, // seven time fields, and one to see that a command follows
+    DEBIAN_COMMAND_SIZE_MAX = 998,
+};
 
 static const char BLANKS[] = " \t";
 
-static bool refuse(struct crontab_item *item, const char *at, const char *reason)
+struct scan { // of one line
+    const struct crontab_dialect *dialect;
+    bool has_users;
+    struct arena *arena;
+    struct crontab_item *item;
+    const char *at; // in its text: what is not read yet
+};
+
+static bool is(const struct scan *scan, enum crontab_dialect_kind kind)
 {
+    return scan->dialect->kind == kind;
+}
+
+PRINTF_LIKE(2, 3) static const char *say(const struct scan *scan, const char *format, ...)
+{
+    char text[CRONTAB_TIMES_WHY_ROOM + 64];
+    FORMAT_TEXT(text, format);
+    name_trim(text);
+    return arena_text(scan->arena, bytes_of_text(text));
+}
+
+// What the daemon has nothing against. Returns false.
+static bool leave(const struct scan *scan, const char *at, const char *reason)
+{
+    struct crontab_item *item = scan->item;
     item->kind = CRONTAB_REFUSED;
     item->column = at ? (size_t)(at - item->text) + 1 : 0;
-    snprintf(item->reason, sizeof item->reason, "%s", reason);
+    item->reason = reason;
     return false;
+}
+
+static bool refuse(const struct scan *scan, const char *at, const char *reason)
+{
+    scan->item->is_bad = true;
+    return leave(scan, at, reason);
+}
+
+static const char *trimmed(const struct scan *scan, const char *start, size_t size)
+{
+    while (size && strchr(BLANKS, start[size - 1]))
+        size--;
+    return arena_text(scan->arena, bytes_of(start, size));
+}
+
+// The next word; reading goes on behind it and the blanks that follow.
+static const char *take_word(struct scan *scan)
+{
+    size_t size = strcspn(scan->at, BLANKS);
+    const char *word = arena_text(scan->arena, bytes_of(scan->at, size));
+    scan->at += size + strspn(scan->at + size, BLANKS);
+    return word;
 }
 
 // ---- settings ----
 
-// "'a b'" and "\"a b\"" are a b: cron takes off one pair of quotes.
-static const char *unquote(struct arena *arena, const char *start, const char *end)
+// NULL: the daemon takes it. Else why not.
+static const char *judge_value(const struct scan *scan, const char *value)
 {
-    if (end - start >= 2 && (*start == '"' || *start == '\'') && end[-1] == *start) {
-        start++;
-        end--;
-    }
-    return arena_text(arena, bytes_of(start, (size_t)(end - start)));
+    const char *closing = *value == '"' || *value == '\'' ? strchr(value + 1, *value) : NULL;
+    if (!*value && is(scan, CRONTAB_DIALECT_DEBIAN))
+        return "Debian's cron takes no setting without a value; write \"\"";
+    if ((*value == '"' || *value == '\'') && (!closing || closing[1]) && scan->dialect->path)
+        return "a value that begins with a quote has to end with the next one";
+    return NULL;
 }
 
-static const char *trim_end(const char *start, const char *end)
+static const char *unquote(const struct scan *scan, const char *value)
 {
-    while (end > start && strchr(BLANKS, end[-1]))
-        end--;
-    return end;
+    size_t size = strlen(value);
+    if (is(scan, CRONTAB_DIALECT_BUSYBOX)) // it takes one word, as it stands
+        return trimmed(scan, value, strcspn(value, " \t#"));
+    bool is_quoted = size >= 2 && (*value == '"' || *value == '\'') && value[size - 1] == *value;
+    return is_quoted ? arena_text(scan->arena, bytes_of(value + 1, size - 2)) : value;
 }
 
-// NAME = value. Where no name stands before an equals sign it is no setting.
-static bool read_setting(struct arena *arena, struct crontab_item *item, const char *text)
+static bool is_read_by_busybox(const char *line)
 {
-    char quote = *text == '"' || *text == '\'' ? *text : '\0';
-    const char *name = quote ? text + 1 : text, *name_end = name;
-    while (*name_end && (quote ? *name_end != quote : isalnum((unsigned char)*name_end) || *name_end == '_'))
-        name_end++;
-    const char *behind = name_end + (quote && *name_end);
-    behind += strspn(behind, BLANKS);
-    if (name_end == name || *behind != '=' || isdigit((unsigned char)*name))
-        return false;
-    const char *value = behind + 1 + strspn(behind + 1, BLANKS);
-    struct crontab_setting *setting = arena_take(arena, 1, sizeof *setting);
-    setting->name = arena_text(arena, bytes_of(name, (size_t)(name_end - name)));
-    setting->value = unquote(arena, value, trim_end(value, value + strlen(value)));
-    setting->before = item->settings;
+    return name_fits("MAILTO=*", line) || name_fits("SHELL=*", line) || name_fits("PATH=*", line);
+}
+
+static bool add_setting(const struct scan *scan, struct bytes name, const char *value)
+{
+    struct crontab_item *item = scan->item;
+    if (judge_value(scan, value))
+        return refuse(scan, NULL, judge_value(scan, value));
+    if (is(scan, CRONTAB_DIALECT_BUSYBOX) && !is_read_by_busybox(scan->at))
+        return leave(scan, NULL, "busybox's crond ignores all settings but MAILTO=, SHELL= and PATH=");
+    struct crontab_setting *setting = arena_take(scan->arena, 1, sizeof *setting);
+    *setting = (struct crontab_setting){arena_text(scan->arena, name), unquote(scan, value), item->settings};
     item->settings = setting;
     item->kind = CRONTAB_SETTING;
+    return true;
+}
+
+// NAME = value. False: no word stands before an equals sign, so it is no setting.
+static bool read_setting(const struct scan *scan)
+{
+    char quote[2] = {*scan->at == '"' || *scan->at == '\'' ? *scan->at : '\0'};
+    const char *name = scan->at + strlen(quote);
+    size_t size = strcspn(name, quote[0] ? quote : " \t=");
+    const char *behind = name + size + (quote[0] && name[size]);
+    behind += strspn(behind, BLANKS);
+    if (!size || *behind != '=' || memchr(name, '=', size))
+        return false;
+    const char *value = behind + 1 + strspn(behind + 1, BLANKS);
+    (void)add_setting(scan, bytes_of(name, size), trimmed(scan, value, strlen(value)));
     return true;
 }
 
@@ -68,182 +132,272 @@ const char *crontab_setting(const struct crontab_item *item, const char *name)
     return NULL;
 }
 
-// ---- lines that run something ----
+// ---- when ----
 
-// The next word; *text moves behind it and the blanks that follow.
-static const char *take_word(struct arena *arena, const char **text)
+static bool knows_word(const struct scan *scan, const char *word)
 {
-    size_t size = strcspn(*text, BLANKS);
-    const char *word = arena_text(arena, bytes_of(*text, size));
-    *text += size;
-    *text += strspn(*text, BLANKS);
-    return word;
+    static const char *const WORDS[] = {"@yearly", "@annually", "@monthly", "@weekly", "@daily", "@hourly"};
+    for (size_t i = 0; i < COUNT_OF(WORDS); i++)
+        if (strcmp(word, WORDS[i]) == 0)
+            return true;
+    if (strcmp(word, "@reboot") == 0 || strcmp(word, "@midnight") == 0)
+        return !is(scan, CRONTAB_DIALECT_SUPERCRONIC);
+    return is(scan, CRONTAB_DIALECT_BSD) &&
+           (strcmp(word, "@every_minute") == 0 || strcmp(word, "@every_second") == 0);
 }
 
-static bool check_expression(struct crontab_item *item, const char *start)
+static bool read_word(struct scan *scan)
 {
-    struct trigger_error error;
-    struct cron cron;
-    uint64_t period_ms;
-    int shorthand = shorthand_read(item->expression, &period_ms, &error);
-    if (shorthand == SHORTHAND_REFUSED ||
-        (shorthand == 0 && !cron_parse(item->expression, "", &cron, &error)))
-        return refuse(item, start + (error.column ? error.column - 1 : 0), error.text);
+    const char *start = scan->at, *word = take_word(scan);
+    size_t digits = strspn(word + 1, "0123456789");
+    bool is_pause = digits && digits < 9 && !word[digits + 1] && atol(word + 1) > 0;
+    if (is_pause && is(scan, CRONTAB_DIALECT_BSD))
+        scan->item->pause_ms = 1000 * (uint64_t)atol(word + 1);
+    else if (knows_word(scan, word))
+        scan->item->expression = word;
+    else
+        return refuse(scan, start,
+                      say(scan, "%s knows no `%.40s`, so the line never ran%s", scan->dialect->daemon, word,
+                          is_pause || name_fits("@every_*", word) ? "; --dialect bsd does" : ""));
     return true;
 }
 
-static bool read_expression(struct arena *arena, struct crontab_item *item, const char **text)
+struct words {
+    const char *texts[WORD_COUNT_MAX], *starts[WORD_COUNT_MAX];
+    size_t count;
+};
+
+static bool is_year(const char *word)
 {
-    const char *start = *text;
-    if (*start == '@') {
-        const char *word = take_word(arena, text), *end = start + strlen(word);
-        if (strcasecmp(word, "@every") == 0) // of other crons: a duration follows
-            take_word(arena, text), end = trim_end(start, *text);
-        item->expression = arena_text(arena, bytes_of(start, (size_t)(end - start)));
-        return check_expression(item, start);
-    }
-    for (int field = 0; field < 5; field++) {
-        if (!**text)
-            return refuse(item, *text, "the line ends before its five time fields do");
-        *text += strcspn(*text, BLANKS);
-        const char *end = *text;
-        *text += strspn(*text, BLANKS);
-        item->expression = arena_text(arena, bytes_of(start, (size_t)(end - start)));
-    }
-    return check_expression(item, start);
+    return *word == '*' || strspn(word, "0123456789") == 4;
 }
 
-// Cuts the command at its percent signs.
-static void read_command(struct arena *arena, struct crontab_item *item, const char *text)
+// How many words say when: supercronic takes seven, with second and year, or six, with the year.
+static size_t count_fields(const struct scan *scan, const struct words *words)
 {
-    char *out = arena_take(arena, strlen(text) + 2, 1), *end = out, *input = NULL;
-    for (const char *c = text; *c; c++) {
-        if (*c == '\\' && c[1] == '%') {
-            *end++ = *++c;
-        } else if (*c == '%' && !input) {
-            *end++ = '\0';
-            input = end;
-        } else {
-            *end++ = *c == '%' ? '\n' : *c;
-        }
+    struct crontab_times times;
+    for (size_t count = 7; count > 5 && is(scan, CRONTAB_DIALECT_SUPERCRONIC); count--)
+        if (words->count > count && is_year(words->texts[count - 1]) &&
+            crontab_times_read(scan->dialect, words->texts, count - 1, &times) != CRONTAB_TIMES_BAD)
+            return count;
+    return 5;
+}
+
+static bool read_fields(struct scan *scan)
+{
+    struct words words = {0};
+    struct crontab_times times;
+    for (; words.count < WORD_COUNT_MAX && *scan->at; words.count++) {
+        words.starts[words.count] = scan->at;
+        words.texts[words.count] = take_word(scan);
     }
-    if (input && end > input && end[-1] != '\n') // cron ends the last line too
+    if (words.count < 5)
+        return refuse(scan, scan->at, "the line ends before its five time fields do");
+    size_t count = count_fields(scan, &words);
+    int outcome = crontab_times_read(scan->dialect, words.texts, count == 7 ? 6 : 5, &times);
+    if (outcome)
+        return (outcome == CRONTAB_TIMES_BAD ? refuse : leave)(scan, words.starts[times.index],
+                                                               say(scan, "%s", times.why));
+    if (count > 5 && strcmp(words.texts[count - 1], "*") != 0)
+        return leave(scan, words.starts[count - 1],
+                     "a job has no field for years, but not_before and not_after");
+    scan->at = count < words.count ? words.starts[count] : scan->at;
+    scan->item->expression = arena_text(scan->arena, bytes_of_text(times.expression));
+    if (times.is_reworded)
+        scan->item->note = say(scan, "%s reads these times as `%.200s`, and so they stay",
+                               scan->dialect->daemon, times.expression);
+    else if (count == 6)
+        scan->item->note = "for supercronic the sixth field is the year, and the first the minute";
+    return true;
+}
+
+// ---- what ----
+
+static const char *read_input(const struct scan *scan, const char *text)
+{
+    char *input = arena_take(scan->arena, strlen(text) + 2, 1), *end = input;
+    for (; *text; text++) {
+        bool is_escaped = *text == '\\' && text[1] == '%';
+        text += is_escaped;
+        *end++ = *text == '%' && !is_escaped ? '\n' : *text;
+    }
+    if (end > input && end[-1] != '\n') // cron ends the last line too
         *end++ = '\n';
-    item->command = arena_text(arena, bytes_of(out, (size_t)(trim_end(out, out + strlen(out)) - out)));
-    item->input = input && *input ? input : NULL;
+    return *input ? input : NULL;
 }
 
-static bool read_job(struct arena *arena, struct crontab_item *item, const char *text, bool has_users)
+static void cut_at_percent(const struct scan *scan)
 {
-    if (!read_expression(arena, item, &text))
-        return false;
-    if (has_users) {
-        const char *start = text;
-        item->user = take_word(arena, &text);
-        if (!name_is_valid(bytes_of_text(item->user)))
-            return refuse(item, start,
-                          *item->user ? "no name of a user stands before the command"
-                                      : "the user and the command are missing");
+    char *command = arena_take(scan->arena, strlen(scan->at) + 1, 1), *end = command;
+    const char *at = scan->at;
+    for (; *at && *at != '%'; at++) {
+        at += *at == '\\' && (at[1] == '%' || at[1] == '\\');
+        *end++ = *at;
     }
-    if (!*text)
-        return refuse(item, text, "there is no command behind the time fields");
-    read_command(arena, item, text);
-    item->kind = CRONTAB_JOB;
-    return *item->command ? true : refuse(item, text, "the command is empty");
+    scan->item->command = trimmed(scan, command, (size_t)(end - command));
+    scan->item->input = *at ? read_input(scan, at + 1) : NULL;
 }
 
-static void read_line(struct arena *arena, struct crontab_item *item, bool has_users)
+static void read_command(const struct scan *scan)
 {
-    const char *text = item->text + strspn(item->text, BLANKS);
-    if (!*text)
+    struct crontab_item *item = scan->item;
+    const char *at = scan->at;
+    size_t size =
+        is(scan, CRONTAB_DIALECT_BUSYBOX) && *item->expression != '@' ? strcspn(at, "#") : strlen(at);
+    if (scan->dialect->has_percent)
+        cut_at_percent(scan);
+    else
+        item->command = trimmed(scan, at, size);
+    if (size && at[size] && !strchr(BLANKS, at[size - 1]))
+        item->note = "busybox's crond ends a command at any #, and so does its job";
+}
+
+// They are about mail and the daemon's log, but for -s.
+static bool read_options(struct scan *scan)
+{
+    while (*scan->at == '-') {
+        const char *start = scan->at, *word = take_word(scan);
+        if (!word[1] || word[1 + strspn(word + 1, scan->dialect->options)])
+            return leave(scan, start,
+                         say(scan, "%s knows no option %.20s, so the line never worked%s",
+                             scan->dialect->daemon, word,
+                             strcmp(word, "-n") == 0 ? "; --dialect cronie does" : ""));
+        scan->item->is_single |= strchr(word, 's') != NULL;
+    }
+    return true;
+}
+
+static bool read_user(struct scan *scan)
+{
+    const char *start = scan->at, *user = take_word(scan);
+    size_t size = is(scan, CRONTAB_DIALECT_BSD) ? strcspn(user, ":/") : strlen(user);
+    if (*user == '_' && name_is_valid(bytes_of(user + 1, size - 1)))
+        return leave(scan, start, "the user of a job begins with a letter or a digit");
+    if (!name_is_valid(bytes_of(user, size)))
+        return refuse(scan, start,
+                      *user ? "no name of a user stands before the command"
+                            : "the user and the command are missing");
+    if (user[size])
+        scan->item->note = say(scan, "a job has the groups of its user: `%.40s` is dropped", user + size);
+    scan->item->user = trimmed(scan, user, size);
+    return true;
+}
+
+static bool check_command(const struct scan *scan)
+{
+    if (!*scan->at)
+        return leave(scan, scan->at, "there is no command behind the time fields");
+    if (*scan->at == '*')
+        return (scan->has_users ? leave : refuse)(
+            scan, scan->at,
+            "a command does not begin with *; more than five time fields are of --dialect supercronic");
+    if (is(scan, CRONTAB_DIALECT_DEBIAN) && strlen(scan->at) > DEBIAN_COMMAND_SIZE_MAX)
+        return refuse(
+            scan, scan->at,
+            say(scan, "Debian's cron takes no command of more than %d bytes", DEBIAN_COMMAND_SIZE_MAX));
+    return true;
+}
+
+// A period and a delay in minutes, and then a name where a crontab has a day.
+static bool is_of_anacron(struct scan scan)
+{
+    static const char DIGITS[] = "0123456789";
+    const char *period = take_word(&scan), *delay = take_word(&scan), *name = take_word(&scan);
+    return (*period == '@' || !period[strspn(period, DIGITS)]) && !delay[strspn(delay, DIGITS)] &&
+           isalpha((unsigned char)*name) && strlen(name) > 3 && *scan.at;
+}
+
+static void read_job(struct scan *scan)
+{
+    if (is_of_anacron(*scan)) {
+        (void)leave(scan, NULL, "this is a line of an anacrontab: `katydid import anacron` reads those");
+        return;
+    }
+    scan->at += *scan->at == '-' && is(scan, CRONTAB_DIALECT_CRONIE); // keeps it out of the log
+    if (!(*scan->at == '@' ? read_word(scan) : read_fields(scan)) || (scan->has_users && !read_user(scan)) ||
+        !read_options(scan) || !check_command(scan))
+        return;
+    read_command(scan);
+    scan->item->kind = CRONTAB_JOB;
+    if (!*scan->item->command)
+        (void)leave(scan, scan->at, "the command is empty");
+}
+
+// ---- lines ----
+
+static void read_line(struct scan *scan)
+{
+    struct crontab_item *item = scan->item;
+    scan->at = item->text + strspn(item->text, BLANKS);
+    if (!*scan->at)
         item->kind = CRONTAB_BLANK;
-    else if (*text == '#')
+    else if (*scan->at == '#')
         item->kind = CRONTAB_COMMENT;
     else if (!name_is_text(bytes_of_text(item->text), SIZE_MAX))
-        (void)refuse(item, NULL, "the line is no text in UTF-8");
-    else if (!read_setting(arena, item, text))
-        (void)read_job(arena, item, text, has_users);
+        (void)leave(scan, NULL, "the line is no text in UTF-8");
+    else if (!read_setting(scan))
+        read_job(scan);
 }
 
-void crontab_parse(struct bytes text, bool has_users, struct arena *arena, struct crontab *ret)
+// Appends one, without its end and the mark of being off.
+static void take_line(struct bytes *text, struct crontab_item *item, struct buffer *line)
 {
-    const char *next = (const char *)text.data, *end = next + text.size;
+    const uint8_t *end = memchr(text->data, '\n', text->size);
+    size_t size = end ? (size_t)(end - text->data) : text->size, mark = strlen(CRONTAB_OFF);
+    item->is_off = size >= mark && memcmp(text->data, CRONTAB_OFF, mark) == 0;
+    buffer_add(line, text->data + item->is_off * mark, size - item->is_off * mark);
+    item->line_count++;
+    *text = bytes_of(text->data + size + !!end, text->size - size - !!end);
+}
+
+static bool drop_last(struct buffer *line, char last)
+{
+    bool is_there = line->size && line->data[line->size - 1] == (uint8_t)last;
+    line->size -= is_there;
+    return is_there;
+}
+
+static void mind_return(const struct scan *scan)
+{
+    if (scan->item->kind == CRONTAB_BLANK && is(scan, CRONTAB_DIALECT_DEBIAN))
+        (void)refuse(scan, NULL, "an empty line that ends as on Windows is not empty for Debian's cron");
+    else if (scan->item->kind == CRONTAB_JOB && !is(scan, CRONTAB_DIALECT_SUPERCRONIC))
+        scan->item->note = "it ends as on Windows, which spoilt its last word under cron and does no longer";
+}
+
+static void read_item(struct scan *scan, struct bytes *text)
+{
+    struct buffer line = {0};
+    do
+        take_line(text, scan->item, &line);
+    while (is(scan, CRONTAB_DIALECT_BUSYBOX) && drop_last(&line, '\\') && text->size);
+    bool has_return = drop_last(&line, '\r');
+    scan->item->text = line.size ? arena_text(scan->arena, buffer_view(&line)) : "";
+    if (strlen(scan->item->text) != line.size)
+        (void)leave(scan, NULL, "the line holds a zero byte");
+    else
+        read_line(scan);
+    if (has_return)
+        mind_return(scan);
+    buffer_deinit(&line);
+}
+
+void crontab_parse(struct bytes text, struct crontab_form form, struct arena *arena, struct crontab *ret)
+{
+    struct scan scan = {form.dialect, form.has_users, .arena = arena};
     const struct crontab_setting *settings = NULL;
+    bool has_line_end = !text.size || text.data[text.size - 1] == '\n';
     size_t count = 0, most = 1;
-    for (const char *c = next; c < end; c++)
-        most += *c == '\n';
+    for (size_t i = 0; i < text.size; i++)
+        most += text.data[i] == '\n';
     struct crontab_item *items = arena_take(arena, most, sizeof *items);
-    while (next < end) {
-        const char *newline = memchr(next, '\n', (size_t)(end - next));
-        size_t size = (size_t)((newline ? newline : end) - next);
-        struct crontab_item *item = &items[count++];
-        item->line = count;
-        item->settings = settings;
-        item->text = arena_text(arena, bytes_of(next, size - (size && next[size - 1] == '\r')));
-        if (memchr(next, 0, size))
-            (void)refuse(item, NULL, "the line holds a zero byte");
-        else
-            read_line(arena, item, has_users);
-        settings = item->settings;
-        next += size + 1;
+    for (size_t line = 1; text.size; line += items[count++].line_count) {
+        items[count] = (struct crontab_item){.line = line, .settings = settings};
+        scan.item = &items[count];
+        read_item(&scan, &text);
+        settings = items[count].settings;
     }
-    *ret = (struct crontab){items, count};
-}
-
-// ---- names ----
-
-// Words of the shell that say nothing about what runs.
-static bool is_prelude(const char *word, size_t size)
-{
-    static const char *const WORDS[] = {"cd",   "test",  "[",    "if",     "then",   "{",
-                                        "(",    "!",     "exec", "env",    "nice",   "sudo",
-                                        "time", "nohup", "&&",   "ionice", "chronic"};
-    for (size_t i = 0; i < COUNT_OF(WORDS); i++)
-        if (strlen(WORDS[i]) == size && memcmp(WORDS[i], word, size) == 0)
-            return true;
-    return memchr(word, '=', size) != NULL;
-}
-
-// The first simple command that is more than a preparation: `cd / && run-parts /etc/cron.daily`: run-parts.
-static const char *main_word(const char *command, size_t *ret_size)
-{
-    static const char CUTS[] = " \t;&|(){}\n";
-    const char *word = command + strspn(command, CUTS);
-    while (*word) {
-        size_t size = strcspn(word, CUTS);
-        if (!is_prelude(word, size)) {
-            *ret_size = size;
-            return word;
-        }
-        bool skips_arguments = (size == 2 && memcmp(word, "cd", 2) == 0) || (size == 1 && *word == '[') ||
-                               (size == 4 && memcmp(word, "test", 4) == 0);
-        word += size;
-        if (skips_arguments)
-            word += strcspn(word, ";&|\n");
-        word += strspn(word, CUTS);
-    }
-    *ret_size = strcspn(command, " \t");
-    return command;
-}
-
-void crontab_name(const char *command, char *ret_name, size_t room)
-{
-    size_t size, kept = 0;
-    const char *word = main_word(command, &size);
-    for (size_t i = size; i > 0; i--) {
-        if (word[i - 1] == '/' && i < size) {
-            word += i;
-            size -= i;
-            break;
-        }
-    }
-    for (size_t i = 0; i < size && kept + 1 < room; i++) {
-        unsigned char c = (unsigned char)word[i];
-        bool is_fine = c < 0x80 && (isalnum(c) || (kept && strchr("._-", c)));
-        if (is_fine)
-            ret_name[kept++] = (char)c;
-    }
-    ret_name[kept] = '\0';
-    if (!kept)
-        snprintf(ret_name, room, "job");
+    for (size_t i = 0; i < count && is(&scan, CRONTAB_DIALECT_SUPERCRONIC); i++)
+        items[i].settings = items[i].kind == CRONTAB_JOB ? settings : items[i].settings;
+    *ret = (struct crontab){items, count, !has_line_end && items[count - 1].kind > CRONTAB_COMMENT};
 }

@@ -1,20 +1,30 @@
 #include "node/cli/job/crontab_import.h"
 
+#include <ctype.h>
+#include <errno.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "node/cli/job/crontab_name.h"
 #include "node/cli/job/job_yaml.h"
 #include "node/cli/job/run_parts.h"
-#include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
-#include "node/core/calendar/shorthand.h"
 #include "node/core/calendar/trigger_error.h"
 #include "proto/name.h"
 
 enum {
     LINE_SHOWN_MAX = 500, // of a line, in bytes
+    SENTENCE_ROOM = 1024,
+    MARK_SIZE = 5, // "-3fa2"
+};
+
+struct reading { // of one crontab
+    struct crontab_import *import;
+    const struct crontab_job_source *source;
+    const struct crontab_item *item;
 };
 
 void crontab_import_deinit(struct crontab_import *import)
@@ -22,20 +32,28 @@ void crontab_import_deinit(struct crontab_import *import)
     arena_deinit(&import->arena);
     buffer_deinit(&import->yaml);
     buffer_deinit(&import->map);
-    free(import->names);
+    buffer_deinit(&import->notes);
+    free(import->jobs);
+    free(import->files);
     *import = (struct crontab_import){0};
 }
 
-// What YAML could not hold in a comment becomes a question mark.
+// ---- what is said ----
+
+// What YAML could not hold in a comment, or would take for the end of its line, becomes a question mark.
 static void add_comment(struct buffer *out, const char *text)
 {
     bool is_text = name_is_text(bytes_of_text(text), SIZE_MAX);
-    for (const char *c = text; *c; c++) {
-        unsigned char byte = (unsigned char)*c;
-        bool is_fine =
-            byte >= 0x80 ? is_text && byte != 0xef : (byte >= 0x20 && byte != 0x7f) || byte == '\t';
-        buffer_add_u8(out, is_fine ? byte : '?');
+    buffer_add_text(out, *text == '#' ? "  " : "  # ");
+    for (const uint8_t *c = (const uint8_t *)text; *c;) {
+        size_t size = is_text ? name_character_size(bytes_of(c, strnlen((const char *)c, 4))) : 1;
+        bool is_odd = size == 1 ? (*c < 0x20 && *c != '\t') || *c >= 0x7f
+                                : *c == 0xef || (*c == 0xc2 && c[1] < 0xa0) ||
+                                      (*c == 0xe2 && c[1] == 0x80 && (c[2] == 0xa8 || c[2] == 0xa9));
+        buffer_add(out, is_odd ? (const void *)"?" : c, is_odd ? 1 : size);
+        c += size;
     }
+    buffer_add_text(out, "\n");
 }
 
 // As much of a line as is worth showing.
@@ -50,54 +68,54 @@ static const char *shorten(struct crontab_import *import, const char *text)
     return shown;
 }
 
-// ---- what is said ----
-
-static void map_line(struct crontab_import *import, const struct crontab_import_source *source,
-                     const struct crontab_item *item, const char *became)
+void crontab_import_note(struct crontab_import *import, const char *format, ...)
 {
-    if (item->line)
-        print_append(&import->map, "%s:%zu: ", source->path, item->line);
-    buffer_add_text(&import->map, shorten(import, item->text));
-    print_append(&import->map, "\n    -> %s\n", became);
+    char text[SENTENCE_ROOM];
+    FORMAT_TEXT(text, format);
+    if (!import->notes.size || !memmem(import->notes.data, import->notes.size, text, strlen(text)))
+        print_append(&import->notes, "%s\n", text);
 }
 
-// Returns false.
-PRINTF_LIKE(4, 5)
-static bool leave(struct crontab_import *import, const struct crontab_import_source *source,
-                  const struct crontab_item *item, const char *format, ...)
+static void map_line(const struct reading *reading, const char *became)
 {
-    char why[CRONTAB_REASON_ROOM], became[CRONTAB_REASON_ROOM + 64];
-    FORMAT_TEXT(why, format);
-    if (item->column)
-        snprintf(became, sizeof became, "not carried over: column %zu: %s", item->column, why);
-    else
-        snprintf(became, sizeof became, "not carried over: %s", why);
-    map_line(import, source, item, became);
-    print_append(&import->yaml, "  # line %zu, %s: ", item->line, became);
-    add_comment(&import->yaml, shorten(import, item->text));
-    buffer_add_text(&import->yaml, "\n");
-    import->left_count++;
-    return false;
+    struct crontab_import *import = reading->import;
+    if (reading->item->line)
+        print_append(&import->map, "%s:%zu: ", reading->source->path, reading->item->line);
+    print_append(&import->map, "%s\n    -> %s\n", shorten(import, reading->item->text), became);
 }
 
-// A folder whose programs run one after another stays one job: so what is put there later runs as well.
-static void tell_parts(struct crontab_import *import, const struct crontab_import_source *source,
-                       const char *folder)
+// Of the line that was just mapped.
+PRINTF_LIKE(2, 3) static void remark(const struct reading *reading, const char *format, ...)
 {
-    char programs[512] = "";
-    if (source->checks_users) // else it is not this machine's folder that counts
-        run_parts_list(folder, programs, sizeof programs);
-    print_append(&import->yaml,
-                 "  # one job for every program of %s%s%s; `katydid import crontab %s` makes a job of each\n",
-                 folder, programs[0] ? ", now " : "", programs, folder);
-    print_append(&import->map,
-                 "       for every program of %s%s%s; `katydid import crontab %s` makes a job of each\n",
-                 folder, programs[0] ? ", now " : "", programs, folder);
+    char text[SENTENCE_ROOM];
+    FORMAT_TEXT(text, format);
+    add_comment(&reading->import->yaml, text);
+    print_append(&reading->import->map, "       %s\n", text);
+}
+
+static void note_line(const struct reading *reading, const char *text)
+{
+    remark(reading, "%s", text);
+    crontab_import_note(reading->import, "%s:%zu: %s", reading->source->path, reading->item->line, text);
+}
+
+static void leave(const struct reading *reading, const char *why)
+{
+    const struct crontab_item *item = reading->item;
+    char *became = item->column ? print_new("not carried over: column %zu: %s", item->column, why)
+                                : print_new("not carried over: %s", why);
+    char *comment = print_new("line %zu, %s: %s", item->line, became, shorten(reading->import, item->text));
+    map_line(reading, became);
+    add_comment(&reading->import->yaml, comment);
+    reading->import->left_count++;
+    free(comment);
+    free(became);
 }
 
 void crontab_import_leave(struct crontab_import *import, const char *what, const char *why)
 {
     print_append(&import->map, "%s\n    -> not carried over: %s\n", what, why);
+    crontab_import_note(import, "%s is not carried over: %s", what, why);
     import->left_count++;
     import->line_count++;
 }
@@ -106,260 +124,216 @@ void crontab_import_leave(struct crontab_import *import, const char *what, const
 
 static bool is_given(const struct crontab_import *import, const char *name)
 {
-    for (size_t i = 0; i < import->name_count; i++)
-        if (strcmp(import->names[i], name) == 0)
+    for (size_t i = 0; i < import->job_count; i++)
+        if (strcmp(import->jobs[i].definition.name, name) == 0)
             return true;
     return false;
 }
 
-// The hint and the program, with a number where that is taken.
-static void give_name(struct crontab_import *import, const char *hint, const char *command,
-                      char ret_name[NAME_ROOM])
+// free() it.
+static char *whole_name(const struct crontab_job_source *source, const char *program)
 {
-    char program[NAME_ROOM], base[NAME_ROOM];
-    crontab_name(command, program, sizeof program - 8);
-    if (hint && strcmp(hint, program) != 0)
-        snprintf(base, sizeof base - 8, "%.25s-%.28s", hint, program);
-    else
-        snprintf(base, sizeof base - 8, "%.54s", program);
-    snprintf(ret_name, NAME_ROOM, "%s", base);
-    for (size_t i = 2; is_given(import, ret_name); i++)
-        snprintf(ret_name, NAME_ROOM, "%.55s-%zu", base, i);
-    memcpy(APPEND(import->names, import->name_count, import->name_capacity), ret_name, NAME_ROOM);
+    const char *slash = strrchr(source->path, '/'), *file = slash ? slash + 1 : source->path;
+    if (source->user || strcmp(file, "crontab") == 0 || strcmp(file, "-") == 0)
+        return print_new("%s.%s.%s", source->machine, source->user ? source->user : "etc", program);
+    char *name = strncmp(program, file, strlen(file)) == 0
+                     ? print_new("%s.%s", source->machine, program)
+                     : print_new("%s.%s-%s", source->machine, file, program);
+    for (char *c = name; *c; c++)
+        *c = (unsigned char)*c < 0x80 && (isalnum((unsigned char)*c) || strchr("._", *c)) ? *c : '-';
+    return name;
 }
 
-// ---- one job ----
-
-// Settings that cron itself uses, or that every process has anyway.
-static const char *const USED[] = {"SHELL", "CRON_TZ", "HOME", NULL};
-static const char *const MAIL[] = {"MAILTO", "MAILFROM", "CONTENT_TYPE", "CONTENT_TRANSFER_ENCODING", NULL};
-static const char *const ANACRON[] = {"RANDOM_DELAY", "START_HOURS_RANGE", NULL};
-static const char *const FIXED[] = {"LOGNAME", "USER", NULL};
-
-static bool is_one_of(const char *name, const char *const *names)
+static void give_name(const struct reading *reading, const char *command, char ret_name[NAME_ROOM])
 {
-    while (*names && strcmp(*names, name) != 0)
-        names++;
-    return *names != NULL;
-}
-
-static bool is_ours(const char *name)
-{
-    return strcmp(name, "KATYDID") == 0 || strncmp(name, "KATYDID_", strlen("KATYDID_")) == 0;
-}
-
-static bool is_for_cron(const char *name)
-{
-    return is_one_of(name, USED) || is_one_of(name, MAIL) || is_one_of(name, ANACRON) ||
-           is_one_of(name, FIXED) || is_ours(name);
-}
-
-static bool set_environment(struct crontab_import *import, const struct crontab_item *item,
-                            struct definition *definition)
-{
-    struct definition_pair *pairs = arena_take(&import->arena, LIMIT_ENVIRONMENT_COUNT_MAX, sizeof *pairs);
-    size_t count = 0;
-    for (const struct crontab_setting *setting = item->settings; setting; setting = setting->before) {
-        bool is_newest = crontab_setting(item, setting->name) == setting->value;
-        if (!is_newest || is_for_cron(setting->name))
-            continue;
-        if (count == LIMIT_ENVIRONMENT_COUNT_MAX)
-            return false;
-        pairs[count++] = (struct definition_pair){setting->name, setting->value};
+    const struct crontab_item *item = reading->item;
+    char program[NAME_ROOM];
+    crontab_name(command, program, sizeof program);
+    char *whole = whole_name(reading->source, program);
+    bool is_cut = snprintf(ret_name, NAME_ROOM, "%s", whole) >= NAME_ROOM;
+    // The command alone tells most apart; then a line keeps its name when its times change.
+    for (size_t round = 0; is_cut || is_given(reading->import, ret_name); round++, is_cut = false) {
+        char *seed = print_new("%s %s %s %zu", whole, item->command,
+                               round && item->expression ? item->expression : "", round);
+        const struct hash hash = hash_tagged("katydid-import-name-1", bytes_of_text(seed));
+        snprintf(ret_name, NAME_ROOM, "%.*s-%02x%02x", LIMIT_NAME_SIZE_MAX - MARK_SIZE, whole, hash.b[0],
+                 hash.b[1]);
+        free(seed);
     }
-    definition->environment = pairs;
-    definition->environment_count = count;
-    return true;
+    free(whole);
 }
 
-static void set_command(struct crontab_import *import, const struct crontab_item *item,
-                        struct definition *definition)
+// ---- jobs ----
+
+// A folder whose programs run one after another stays one job: so what is put there later runs as well.
+static void tell_parts(const struct reading *reading, const char *folder)
 {
-    const char *shell = crontab_setting(item, "SHELL"), *home = crontab_setting(item, "HOME");
-    definition->standard_input = item->input;
-    definition->directory = home && home[0] == '/' ? home : NULL;
-    if (!shell || strcmp(shell, "/bin/sh") == 0) {
-        definition->shell = item->command;
+    char programs[512] = "";
+    if (reading->source->is_here)
+        run_parts_list(folder, programs, sizeof programs);
+    remark(reading, "one job for every program of %s%s%s; `katydid import crontab %s` makes a job of each",
+           folder, programs[0] ? ", now " : "", programs, folder);
+}
+
+static void tell_missing_home(const struct reading *reading, const struct definition *definition)
+{
+    const struct passwd *user = reading->source->is_here ? getpwnam(definition->user) : NULL;
+    const char *home = !user ? NULL : definition->directory ? definition->directory : user->pw_dir;
+    if (!home || !*home || (home == user->pw_dir && strcmp(home, "/nonexistent") == 0) ||
+        access(home, F_OK) == 0 || errno != ENOENT)
         return;
-    }
-    const char **argv = arena_take(&import->arena, 3, sizeof *argv);
-    argv[0] = shell;
-    argv[1] = "-c";
-    argv[2] = item->command;
-    definition->argv = argv;
-    definition->argument_count = 3;
+    char *text =
+        print_new("its home %.200s is missing: it fails until that is made, or it gets a `directory`", home);
+    note_line(reading, text);
+    free(text);
 }
 
-static void set_trigger(struct crontab_import *import, const struct crontab_import_source *source,
-                        const struct crontab_item *item, struct definition *definition)
+static void take_job(const struct reading *reading)
 {
-    struct definition_trigger *trigger = arena_take(&import->arena, 1, sizeof *trigger);
-    struct trigger_error error;
-    int shorthand = shorthand_read(item->expression, &trigger->period_ms, &error);
-    trigger->kind = shorthand == SHORTHAND_EVERY  ? DEFINITION_EVERY
-                    : shorthand == SHORTHAND_BOOT ? DEFINITION_BOOT
-                                                  : DEFINITION_CRON;
-    trigger->expression = shorthand ? NULL : item->expression;
-    definition->triggers = trigger;
-    definition->trigger_count = 1;
-    definition->time_limit_ms = trigger->kind == DEFINITION_BOOT ? DEFINITION_TIME_LIMIT_MS_NONE : 0;
-    if (trigger->kind == DEFINITION_BOOT && !source->node)
-        definition->spread = DEFINITION_SPREAD_ALL;
-}
-
-// A definition that no codec would take is not written down as a job.
-static bool fits(const struct definition *definition)
-{
-    struct buffer body = {0};
-    struct arena arena = {0};
-    struct definition signed_ = *definition, again;
-    signed_.life = signed_.version = 1;
-    definition_encode(&signed_, &body);
-    bool is_fine = body.size < LIMIT_DEFINITION_SIZE_MAX - 1024 &&
-                   definition_decode(buffer_view(&body), &arena, &again) == 0;
-    buffer_deinit(&body);
-    arena_deinit(&arena);
-    return is_fine;
-}
-
-// A job's command keeps the rights it starts with (no_new_privs); root needs no others.
-static const char *find_gaining(const struct definition *definition, const char *command)
-{
-    static const char *const PROGRAMS[] = {"sudo", "doas", "pkexec"}, GAPS[] = " \t\n;&|()";
-    for (const char *word = command + strspn(command, GAPS);
-         *word && strcmp(definition->user, "root") != 0;) {
-        size_t size = strcspn(word, GAPS);
-        for (size_t i = 0; i < COUNT_OF(PROGRAMS); i++)
-            if (size == strlen(PROGRAMS[i]) && strncmp(word, PROGRAMS[i], size) == 0)
-                return PROGRAMS[i];
-        word += size + strspn(word + size, GAPS);
-    }
-    return NULL;
-}
-
-// False: it is left, and that was said.
-static bool make_job(struct crontab_import *import, const struct crontab_import_source *source,
-                     const struct crontab_item *item, struct definition *definition)
-{
-    const char *user = item->user ? item->user : source->user, *zone = crontab_setting(item, "CRON_TZ");
-    struct zone_file file;
-    char why[ZONE_FILE_WHY_ROOM];
-    if (source->checks_users && !getpwnam(user))
-        return leave(import, source, item, "there is no user %.63s on this machine", user);
-    if (zone && !zone_file_open(zone, &file, why))
-        return leave(import, source, item, "CRON_TZ=%.60s: %s", zone, why);
-    snprintf(definition->user, sizeof definition->user, "%s", user);
-    snprintf(definition->node, sizeof definition->node, "%s", source->node ? source->node : "");
-    definition->zone = zone ? zone : source->zone;
-    const char *gaining = find_gaining(definition, item->command);
-    if (gaining)
-        return leave(import, source, item, "%s gains no rights in a job: a job of `user: root` needs none",
-                     gaining);
-    set_trigger(import, source, item, definition);
-    set_command(import, item, definition);
-    if (!set_environment(import, item, definition))
-        return leave(import, source, item, "more variables are set for it than a job may have");
-    return fits(definition) ||
-           leave(import, source, item, "it does not fit a job: too long, or its shell is missing");
-}
-
-static void take_job(struct crontab_import *import, const struct crontab_import_source *source,
-                     const struct crontab_item *item)
-{
-    struct definition definition = {.namespace_name = "main",
-                                    .name = "x",
-                                    .busy = DEFINITION_BUSY_ALLOW,
-                                    .catch_up = DEFINITION_CATCH_UP_NONE};
+    struct crontab_import *import = reading->import;
+    const struct crontab_item *item = reading->item;
+    struct crontab_import_job job = {.path = reading->source->path, .item = item};
     char folder[RUN_PARTS_PATH_ROOM];
-    if (!make_job(import, source, item, &definition))
+    const char *why = crontab_job_make(reading->source, item, &import->arena, &job.definition);
+    if (why) {
+        leave(reading, why);
         return;
+    }
     bool has_folder = item->line && run_parts_folder(item->command, folder);
-    give_name(import, source->name_hint, has_folder ? folder : item->command, definition.name);
-    map_line(import, source, item, print_format("job %s", definition.name).text);
+    give_name(reading, has_folder ? folder : item->command, job.definition.name);
+    map_line(reading, print_format("job %s", job.definition.name).text);
+    if (item->note)
+        note_line(reading, item->note);
     if (has_folder)
-        tell_parts(import, source, folder);
-    job_yaml_print(&definition, definition.name, &import->yaml);
-    import->job_count++;
+        tell_parts(reading, folder);
+    if (job.definition.triggers[0].kind == DEFINITION_BOOT)
+        crontab_import_note(import, "@reboot: it starts with the next boot, and keeps a slot while it runs "
+                                    "(four a core; `agent --slots`)");
+    tell_missing_home(reading, &job.definition);
+    job_yaml_print(&job.definition, job.definition.name, &import->yaml);
+    *APPEND(import->jobs, import->job_count, import->job_capacity) = job;
+}
+
+// ---- settings ----
+
+static void tell_setting(const struct reading *reading, const char *name, const char *value)
+{
+    const struct crontab_dialect *dialect = reading->source->dialect;
+    if (strcmp(name, "MAILTO") == 0 && *value)
+        crontab_import_note(
+            reading->import,
+            "MAILTO: output is kept and not mailed (`katydid logs`); `katydid notify add` tells of failures");
+    else if (strcmp(name, "CRON_TZ") == 0 && !dialect->has_zone)
+        note_line(reading, "Debian's cron ignores CRON_TZ, so the jobs keep the time zone of the machine");
+    else if (strcmp(name, "HOME") == 0 && *value != '/')
+        note_line(reading, "that is no path from / on: the jobs below start in the home of their user");
+    else if (strcmp(name, "PATH") == 0 && dialect->kind == CRONTAB_DIALECT_BUSYBOX)
+        note_line(reading, "the jobs below get this PATH; busybox before 1.36 ignored it");
+}
+
+static void take_setting(const struct reading *reading)
+{
+    const struct crontab_setting *setting = reading->item->settings;
+    const char *why = crontab_job_judge_setting(reading->source->dialect, setting);
+    if (why) {
+        leave(reading, why);
+        return;
+    }
+    map_line(reading, "env of the jobs below");
+    tell_setting(reading, setting->name, setting->value);
+    reading->import->setting_count++;
 }
 
 // ---- whole sources ----
 
-// Why the setting has no effect on the jobs below it; NULL: it has.
-static const char *judge_setting(const char *name, const char *value)
+// The line for which the daemon runs none; NULL: there is none.
+static const struct crontab_item *find_fatal(const struct crontab_job_source *source,
+                                             const struct crontab *crontab, const char **ret_why)
 {
-    if (is_one_of(name, MAIL) && value[0])
-        return "katydid keeps output instead of mailing it (`katydid logs`); to be told of failures add a "
-               "job "
-               "after: {job: \"*\", outcome: not-ok}";
-    if (is_one_of(name, ANACRON))
-        return "a setting of anacron; `jitter` of a job does the like";
-    if (is_one_of(name, FIXED))
-        return "cron itself sets it to the user of the job, and so does katydid";
-    if (is_ours(name))
-        return "variables of this name are katydid's own";
-    if (strcmp(name, "HOME") == 0 && value[0] != '/')
-        return "a path from / on belongs here; the jobs below start in the home of their user";
-    if (strcmp(name, "SHELL") == 0 && !value[0])
-        return "a shell is missing; the jobs below are left as well";
-    return NULL;
-}
-
-static void take_setting(struct crontab_import *import, const struct crontab_import_source *source,
-                         const struct crontab_item *item)
-{
-    const char *name = item->settings->name, *value = item->settings->value,
-               *why = judge_setting(name, value);
-    struct zone_file zone;
-    char unknown[ZONE_FILE_WHY_ROOM];
-    if (why) {
-        leave(import, source, item, "%s", why);
-    } else if (strcmp(name, "CRON_TZ") == 0 && !zone_file_open(value, &zone, unknown)) {
-        leave(import, source, item, "%s; the jobs below are left as well", unknown);
-    } else {
-        map_line(import, source, item,
-                 is_for_cron(name) ? "used for the jobs below" : "env of the jobs below");
-        import->setting_count++;
+    for (size_t i = 0; source->dialect->is_strict && i < crontab->count; i++) {
+        const struct crontab_item *item = &crontab->items[i];
+        *ret_why = item->is_bad ? item->reason : "there is no such user on this machine";
+        if (item->is_off)
+            continue;
+        if (item->is_bad || (item->user && source->is_here && !getpwnam(item->user)))
+            return item;
     }
+    *ret_why = "it has no line end";
+    bool is_fatal =
+        crontab->lacks_line_end && source->is_installed && source->dialect->kind == CRONTAB_DIALECT_DEBIAN;
+    return is_fatal ? &crontab->items[crontab->count - 1] : NULL;
 }
 
-void crontab_import_text(struct crontab_import *import, const struct crontab_import_source *source,
+// True: none of its lines is to become a job.
+static bool judge_file(struct crontab_import *import, const struct crontab_job_source *source,
+                       struct crontab *crontab)
+{
+    const char *why;
+    const struct crontab_item *fatal = find_fatal(source, crontab, &why);
+    if (fatal)
+        crontab_import_note(import, "%s:%zu: %s; for that %s ignores the whole file, so %s", source->path,
+                            fatal->line, why, source->dialect->daemon,
+                            source->is_installed ? "it stays behind; mend the line and import again"
+                                                 : "its jobs may never have run");
+    if (crontab->lacks_line_end && source->is_installed && source->dialect->kind == CRONTAB_DIALECT_CRONIE) {
+        crontab->items[crontab->count - 1].kind = CRONTAB_REFUSED;
+        crontab->items[crontab->count - 1].reason = "cronie ignores a last line that has no line end";
+    }
+    return fatal && source->is_installed;
+}
+
+static void take_item(const struct reading *reading, bool is_ignored)
+{
+    const struct crontab_item *item = reading->item;
+    reading->import->line_count += item->kind != CRONTAB_BLANK && item->kind != CRONTAB_COMMENT;
+    if (item->kind == CRONTAB_BLANK)
+        buffer_add_text(&reading->import->yaml, "\n");
+    else if (item->kind == CRONTAB_COMMENT)
+        add_comment(&reading->import->yaml, item->text + strspn(item->text, " \t"));
+    else if (item->kind == CRONTAB_REFUSED)
+        leave(reading, item->reason);
+    else if (item->kind == CRONTAB_SETTING)
+        take_setting(reading);
+    else if (is_ignored && !item->is_off)
+        leave(reading, "cron ignores the whole file, so it never ran");
+    else
+        take_job(reading);
+}
+
+// With a path that lives as long as the import.
+static struct crontab_job_source keep_source(struct crontab_import *import,
+                                             const struct crontab_job_source *source)
+{
+    struct crontab_job_source kept = *source;
+    import->arena.ceiling = SIZE_MAX; // the size of the file bounds it
+    kept.path = arena_text(&import->arena, bytes_of_text(source->path));
+    return kept;
+}
+
+void crontab_import_text(struct crontab_import *import, const struct crontab_job_source *source,
                          struct bytes text)
 {
+    const struct crontab_job_source kept = keep_source(import, source);
     struct crontab crontab;
-    import->arena.ceiling = SIZE_MAX; // the size of the file bounds it
-    crontab_parse(text, !source->user, &import->arena, &crontab);
-    print_append(&import->yaml, "\n  # %s\n", source->path);
-    for (size_t i = 0; i < crontab.count; i++) {
-        const struct crontab_item *item = &crontab.items[i];
-        import->line_count += item->kind != CRONTAB_BLANK && item->kind != CRONTAB_COMMENT;
-        switch (item->kind) {
-        case CRONTAB_BLANK:
-            buffer_add_text(&import->yaml, "\n");
-            break;
-        case CRONTAB_COMMENT:
-            buffer_add_text(&import->yaml, "  ");
-            add_comment(&import->yaml, item->text + strspn(item->text, " \t"));
-            buffer_add_text(&import->yaml, "\n");
-            break;
-        case CRONTAB_SETTING:
-            take_setting(import, source, item);
-            break;
-        case CRONTAB_JOB:
-            take_job(import, source, item);
-            break;
-        case CRONTAB_REFUSED:
-            leave(import, source, item, "%s", item->reason);
-            break;
-        }
-    }
+    uint8_t *copy = arena_take(&import->arena, text.size + 1, 1);
+    if (text.size)
+        memcpy(copy, text.data, text.size);
+    *APPEND(import->files, import->file_count, import->file_capacity) =
+        (struct crontab_import_file){kept.path, bytes_of(copy, text.size)};
+    crontab_parse(text, (struct crontab_form){source->dialect, !source->user}, &import->arena, &crontab);
+    bool is_ignored = judge_file(import, &kept, &crontab);
+    buffer_add_text(&import->yaml, "\n");
+    add_comment(&import->yaml, kept.path);
+    for (size_t i = 0; i < crontab.count; i++)
+        take_item(&(struct reading){import, &kept, &crontab.items[i]}, is_ignored);
 }
 
-void crontab_import_part(struct crontab_import *import, const struct crontab_import_source *source,
-                         const char *program, const char *expression)
+void crontab_import_part(struct crontab_import *import, const struct crontab_job_source *source,
+                         const char *expression)
 {
-    import->arena.ceiling = SIZE_MAX;
-    const struct crontab_item item = {
-        .kind = CRONTAB_JOB, .text = program, .expression = expression, .command = program};
-    import->line_count++;
-    take_job(import, source, &item);
+    const struct crontab_job_source kept = keep_source(import, source);
+    struct crontab_item *item = arena_take(&import->arena, 1, sizeof *item);
+    *item = (struct crontab_item){
+        .kind = CRONTAB_JOB, .text = kept.path, .expression = expression, .command = kept.path};
+    take_item(&(struct reading){import, &kept, item}, false);
 }

@@ -1,34 +1,39 @@
-// crontab_import.h - crontabs become jobs: what each line turns into, and what is said about the rest.
+// crontab_import.h - crontabs become a job file: what each line turns into, and what is said about the rest.
 //
-// A job keeps what cron gave its command: the line for the shell that SHELL names, PATH and the other
-// settings, HOME as the directory, the user, the time zone, runs that may overlap, no catching up, and with
-// @reboot ten years to run. It is pinned to this machine unless asked otherwise. Comments go with the job
-// below them. Every line is counted: carried over, or listed with the reason; MAILTO is listed because
-// katydid keeps output instead of mailing it.
+// Every line is counted: carried over (crontab_job.h), or listed with the reason. What differs is said in a
+// note. Comments go with the job below them. What never ran where it lies stays behind, a whole file too.
+//
+// A job is called after its machine, its crontab and its program, so that no other crontab has the name:
+//   nas.ops.backup           of the user ops
+//   nas.etc.cron.daily       of /etc/crontab
+//   nas.php-sessionclean     of /etc/cron.d/php
+// A second one of that name gets a few digits made of its line, which stay when other lines come and go.
 #ifndef NODE_CLI_JOB_CRONTAB_IMPORT_H
 #define NODE_CLI_JOB_CRONTAB_IMPORT_H
 
-#include "node/cli/job/crontab.h"
-#include "proto/definition.h"
+#include "node/cli/job/crontab_job.h"
 
-// What the jobs of one source have in common. Borrowed.
-struct crontab_import_source {
-    const char *path;      // as it stands in messages
-    const char *user;      // of a person's crontab; NULL: each line names one
-    const char *node;      // pinned there; NULL: anywhere
-    const char *zone;      // unless a CRON_TZ says otherwise
-    const char *name_hint; // first part of job names; NULL: none
-    bool checks_users;     // lines of users that this machine has not are left
+struct crontab_import_job {
+    struct definition definition;
+    const char *path;
+    const struct crontab_item *item; // its line is 0 for a program of a folder
+};
+
+struct crontab_import_file {
+    const char *path;
+    struct bytes text; // as it was read
 };
 
 struct crontab_import {
-    struct arena arena;       // owns texts and parsed crontabs
-    struct buffer yaml;       // the jobs, without the head of the file
-    struct buffer map;        // one line per source line: what became of it
-    char (*names)[NAME_ROOM]; // owned: given so far
-    size_t name_count, name_capacity;
+    struct arena arena;  // owns texts, parsed crontabs and all that definitions point to
+    struct buffer yaml;  // the jobs, without the head of the file
+    struct buffer map;   // one line per source line: what became of it
+    struct buffer notes; // lines, no two alike: what has to be known even if nobody reads the rest
+    struct crontab_import_job *jobs; // owned
+    size_t job_count, job_capacity;
+    struct crontab_import_file *files; // owned
+    size_t file_count, file_capacity;
     size_t line_count;    // that say something: neither blank nor comment
-    size_t job_count;     // jobs made
     size_t setting_count; // lines that set something for the jobs below
     size_t left_count;    // lines not carried over
 };
@@ -36,12 +41,13 @@ struct crontab_import {
 void crontab_import_deinit(struct crontab_import *import); // safe on a zeroed one
 
 // A crontab's text, whole.
-void crontab_import_text(struct crontab_import *import, const struct crontab_import_source *source,
+void crontab_import_text(struct crontab_import *import, const struct crontab_job_source *source,
                          struct bytes text);
-// One program of a run-parts directory, due by a word like @daily.
-void crontab_import_part(struct crontab_import *import, const struct crontab_import_source *source,
-                         const char *program, const char *expression);
+// The program source->path of a run-parts directory, due by a word like @daily.
+void crontab_import_part(struct crontab_import *import, const struct crontab_job_source *source,
+                         const char *expression);
 // Something that is no line and is not carried over either: a file cron itself would ignore.
 void crontab_import_leave(struct crontab_import *import, const char *what, const char *why);
+void crontab_import_note(struct crontab_import *import, const char *format, ...) PRINTF_LIKE(2, 3);
 
 #endif

@@ -518,10 +518,10 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
     job->definition.triggers = triggers;
     begin_zone(&reading);
     bool is_read = check_keys(&reading.value, map, false) && read_keys(&reading, map) &&
-                   fill_user(&reading, map) && check_triggers(&reading, map) && check_whole(&reading, map);
-    if (!job->has_zone &&
-        !job->needs_zone) // it looks at no wall clock: it says the same wherever it was typed
+                   fill_user(&reading, map) && check_triggers(&reading, map);
+    if (!job->has_zone && !job->needs_zone) // it looks at no wall clock: the same wherever it was typed
         job->definition.zone = "UTC";
+    is_read = is_read && check_whole(&reading, map);
     definition_note_needs(&job->definition, due_has_extended_expression(&job->definition));
     job->triggers = arena_take(arena, job->definition.trigger_count, sizeof *triggers);
     memcpy(job->triggers, triggers, job->definition.trigger_count * sizeof *triggers);

@@ -227,14 +227,19 @@ bool job_value_labels(const struct job_value *reader, const struct job_file_node
     return true;
 }
 
+bool job_value_is_variable(const char *name)
+{
+    bool is_fine = isalpha((unsigned char)name[0]) || name[0] == '_';
+    for (const char *c = name; is_fine && *c; c++)
+        is_fine = isalnum((unsigned char)*c) || *c == '_' || *c == '.';
+    return is_fine && strlen(name) <= LIMIT_TEXT_SIZE_MAX;
+}
+
 static bool check_variable(const struct job_value *reader, const struct job_file_node *map, size_t index)
 {
     const struct job_file_entry *entry = &map->entries[index];
     const char *key = entry->key;
-    bool is_fine = isalpha((unsigned char)key[0]) || key[0] == '_';
-    for (const char *c = key; is_fine && *c; c++)
-        is_fine = isalnum((unsigned char)*c) || *c == '_';
-    if (!is_fine || strlen(key) > LIMIT_TEXT_SIZE_MAX)
+    if (!job_value_is_variable(key))
         return job_file_refuse(reader->error, entry->place, "`%.60s` is no name of a variable", key);
     if (strncmp(key, "KATYDID_", 8) == 0)
         return job_file_refuse(reader->error, entry->place,

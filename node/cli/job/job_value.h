@@ -39,6 +39,7 @@ bool job_value_texts(const struct job_value *reader, const struct job_file_node 
                      const char *const **ret_texts, size_t *ret_count) WARN_UNUSED;
 bool job_value_labels(const struct job_value *reader, const struct job_file_node *node,
                       struct labels *ret_labels) WARN_UNUSED;
+bool job_value_is_variable(const char *name); // may one be called so?
 bool job_value_variables(const struct job_value *reader, const struct job_file_node *node,
                          const struct definition_pair **ret_pairs, size_t *ret_count) WARN_UNUSED;
 

@@ -4,12 +4,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/core/calendar/zone_link.h"
+#include "node/io/file.h"
 #include "node/io/zone_source.h"
+#include "proto/limits.h"
 
 #define ZONE_DIRECTORY "/usr/share/zoneinfo"
+#define LOCAL_FILE     "/etc/localtime"
 
 // A relative path that cannot lead out of the zone directory.
 static bool is_zone_name(const char *name)
@@ -93,11 +97,13 @@ bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[Z
     return true;
 }
 
-// /etc/localtime is a link into the zone directory; the rest of the path is the name.
+// ---- this machine's ----
+
+// What stands behind the zone directory in the path of a link.
 static bool linked_name(char out[ZONE_FILE_NAME_ROOM])
 {
     char path[256];
-    ssize_t size = readlink("/etc/localtime", path, sizeof path - 1);
+    ssize_t size = readlink(LOCAL_FILE, path, sizeof path - 1);
     if (size < 0)
         return false;
     path[size] = '\0';
@@ -108,18 +114,102 @@ static bool linked_name(char out[ZONE_FILE_NAME_ROOM])
     return length > 0 && length < ZONE_FILE_NAME_ROOM;
 }
 
+// The caller's to deinit; "" where it cannot be read.
+static char *load_text(const char *path, struct buffer *text)
+{
+    (void)file_load(path, LIMIT_ZONE_FILE_SIZE_MAX, text);
+    buffer_add_u8(text, 0);
+    return (char *)text->data;
+}
+
+static bool is_original(const char *name, struct bytes copy)
+{
+    char path[sizeof ZONE_DIRECTORY + ZONE_FILE_NAME_ROOM];
+    struct buffer bytes = {0};
+    struct stat status;
+    snprintf(path, sizeof path, ZONE_DIRECTORY "/%.63s", name);
+    bool is = is_zone_name(name) && stat(path, &status) == 0 && (size_t)status.st_size == copy.size &&
+              read_all(name, &bytes) == 0 && bytes_equal(buffer_view(&bytes), copy);
+    buffer_deinit(&bytes);
+    return is;
+}
+
+// Among the words of a file that lists zones.
+static bool find_original(const char *list, struct bytes copy, char out[ZONE_FILE_NAME_ROOM])
+{
+    struct buffer text = {0};
+    bool is_found = false;
+    for (char *rest = load_text(list, &text), *word; !is_found && (word = strsep(&rest, " \t\n"));)
+        if ((is_found = strchr(word, '/') && is_original(word, copy)))
+            snprintf(out, ZONE_FILE_NAME_ROOM, "%s", word);
+    buffer_deinit(&text);
+    return is_found;
+}
+
+// By the rule with which a zone file ends.
+static bool is_always_utc(struct bytes file)
+{
+    static const char *const ENDS[] = {"\nUTC0\n", "\nGMT0\n"};
+    for (size_t i = 0; i < COUNT_OF(ENDS); i++)
+        if (file.size >= strlen(ENDS[i]) &&
+            memcmp(file.data + file.size - strlen(ENDS[i]), ENDS[i], strlen(ENDS[i])) == 0)
+            return true;
+    return false;
+}
+
+static bool open_copy(struct bytes copy, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
+{
+    char name[ZONE_FILE_NAME_ROOM] = "UTC";
+    struct zone *zone = NULL;
+    if (is_always_utc(copy) || find_original("/etc/timezone", copy, name) ||
+        find_original(ZONE_DIRECTORY "/zone.tab", copy, name))
+        return zone_file_open(name, ret_zone, ret_why);
+    int outcome = zone_decode(copy, &zone);
+    if (outcome)
+        snprintf(ret_why, ZONE_FILE_WHY_ROOM, LOCAL_FILE ": %s", zone_outcome_text(outcome));
+    else
+        *ret_zone = keep("local", zone);
+    return !outcome;
+}
+
+// A name, or a rule of POSIX, of which only those for UTC can be said in a job.
+static bool open_chosen(const char *text, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
+{
+    bool is_utc = !*text || zone_link_is_utc(text) || strcmp(text, "UTC0") == 0;
+    if (zone_file_open(is_utc ? "UTC" : text, ret_zone, ret_why))
+        return true;
+    snprintf(ret_why, ZONE_FILE_WHY_ROOM, "the time zone of this machine, %.60s, is none of " ZONE_DIRECTORY,
+             text);
+    return false;
+}
+
+bool zone_file_find_own(const char *variable, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
+{
+    char name[ZONE_FILE_NAME_ROOM];
+    struct buffer bytes = {0};
+    variable = variable ? variable + (*variable == ':') : "";
+    if (*variable && strcmp(variable, LOCAL_FILE) != 0)
+        return open_chosen(variable, ret_zone, ret_why);
+    if (find("local"))
+        return zone_file_open("local", ret_zone, ret_why);
+    if (linked_name(name) && open_chosen(name, ret_zone, ret_why))
+        return true;
+    bool is_open;
+    if (file_load(LOCAL_FILE, LIMIT_ZONE_FILE_SIZE_MAX, &bytes) == 0 && bytes.size) {
+        is_open = open_copy(buffer_view(&bytes), ret_zone, ret_why);
+    } else {
+        char *rule = load_text("/etc/TZ", &bytes);
+        is_open = open_chosen(strsep(&rule, "\n"), ret_zone, ret_why);
+    }
+    buffer_deinit(&bytes);
+    return is_open;
+}
+
 struct zone_file zone_file_local(void)
 {
     struct zone_file zone;
-    char name[ZONE_FILE_NAME_ROOM], why[ZONE_FILE_WHY_ROOM];
-    const char *chosen = getenv("TZ");
-    if (chosen && *chosen)
-        chosen += *chosen == ':';
-    else
-        chosen = linked_name(name) ? name : "UTC";
-    if (zone_link_is_utc(chosen) || !zone_file_open(chosen, &zone, why))
-        return (struct zone_file){"UTC", zone_utc()};
-    return zone;
+    char why[ZONE_FILE_WHY_ROOM];
+    return zone_file_find_own(getenv("TZ"), &zone, why) ? zone : (struct zone_file){"UTC", zone_utc()};
 }
 
 bool zone_file_open_typed(const char *name, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])

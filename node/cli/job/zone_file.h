@@ -25,7 +25,12 @@ bool zone_file_open(const char *name, struct zone_file *ret_zone,
 // The same, but NULL and "local" mean this machine's own.
 bool zone_file_open_typed(const char *name, struct zone_file *ret_zone,
                           char ret_why[ZONE_FILE_WHY_ROOM]) WARN_UNUSED;
-// This machine's own: $TZ, else /etc/localtime, else UTC. Cannot fail: what cannot be read is UTC.
+// This machine's own: `variable`, which is $TZ or NULL, else /etc/localtime, else OpenWrt's /etc/TZ, else
+// UTC. A copy has the name of its original; where that is not here it is called "local". False: it cannot be
+// read.
+bool zone_file_find_own(const char *variable, struct zone_file *ret_zone,
+                        char ret_why[ZONE_FILE_WHY_ROOM]) WARN_UNUSED;
+// The same with $TZ. Cannot fail: what cannot be read is UTC.
 struct zone_file zone_file_local(void);
 
 // "Berlin" of "Europe/Berlin".

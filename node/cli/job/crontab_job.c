@@ -1,0 +1,239 @@
+#include "node/cli/job/crontab_job.h"
+
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/job/job_value.h"
+#include "node/cli/job/zone_file.h"
+#include "node/core/calendar/cron.h"
+#include "node/io/file.h"
+
+enum {
+    SESSION_SIZE_MAX = 64 * 1024,
+    DELAY_MINUTES_MAX = 24 * 60,
+};
+
+PRINTF_LIKE(2, 3) static const char *say(struct arena *arena, const char *format, ...)
+{
+    char text[ZONE_FILE_WHY_ROOM + 128];
+    FORMAT_TEXT(text, format);
+    name_trim(text);
+    return arena_text(arena, bytes_of_text(text));
+}
+
+// ---- the environment ----
+
+static const struct crontab_setting *set(struct arena *arena, const struct crontab_setting *before,
+                                         const char *name, const char *value)
+{
+    struct crontab_setting *setting = arena_take(arena, 1, sizeof *setting);
+    *setting = (struct crontab_setting){name, value, before};
+    return setting;
+}
+
+// Source: pam_env(8). The daemon sets PATH, HOME and SHELL itself, afterwards.
+static const struct crontab_setting *read_variables(const char *path, struct arena *arena,
+                                                    const struct crontab_setting *settings)
+{
+    struct buffer text = {0};
+    (void)file_load(path, SESSION_SIZE_MAX, &text);
+    buffer_add_u8(&text, 0);
+    for (char *rest = (char *)text.data, *line; (line = strsep(&rest, "\n"));) {
+        line += strspn(line, " \t");
+        line += name_fits("export *", line) ? strlen("export ") : 0;
+        line[strcspn(line, "#")] = '\0';
+        char *value = line, *name = strsep(&value, "=");
+        if (!value || !*name || strpbrk(name, " \t") || !name_is_text(bytes_of_text(value), SIZE_MAX) ||
+            !name_is_text(bytes_of_text(name), SIZE_MAX) || strcmp(name, "PATH") == 0 ||
+            strcmp(name, "HOME") == 0 || strcmp(name, "SHELL") == 0)
+            continue;
+        size_t size = strlen(value), quotes = size >= 2 && strchr("\"'", *value) && value[size - 1] == *value;
+        settings = set(arena, settings, arena_text(arena, bytes_of_text(name)),
+                       arena_text(arena, bytes_of(value + quotes, size - 2 * quotes)));
+    }
+    buffer_deinit(&text);
+    return settings;
+}
+
+const struct crontab_setting *crontab_job_read_session(const struct crontab_dialect *dialect, bool is_here,
+                                                       struct arena *arena)
+{
+    bool is_debian = dialect->kind == CRONTAB_DIALECT_DEBIAN;
+    arena->ceiling = SIZE_MAX;
+    const struct crontab_setting *settings =
+        is_debian ? set(arena, NULL, "LANG", "C") : NULL; // as without one
+    if (is_here && (is_debian || dialect->kind == CRONTAB_DIALECT_CRONIE))
+        settings = read_variables("/etc/environment", arena, settings);
+    return is_here && is_debian ? read_variables("/etc/default/locale", arena, settings) : settings;
+}
+
+const char *crontab_job_judge_setting(const struct crontab_dialect *dialect,
+                                      const struct crontab_setting *setting)
+{
+    bool sets_user = dialect->kind == CRONTAB_DIALECT_CRONIE || dialect->kind == CRONTAB_DIALECT_BSD;
+    if ((strcmp(setting->name, "LOGNAME") == 0 && dialect->path) ||
+        (strcmp(setting->name, "USER") == 0 && sets_user))
+        return "cron itself sets it to the user of the job, and so does katydid";
+    if (!job_value_is_variable(setting->name))
+        return "the name of a variable has letters, digits, `_` and `.`, and no digit first";
+    return name_fits("KATYDID_*", setting->name) ? "variables of this name are katydid's own" : NULL;
+}
+
+struct variables {
+    struct definition_pair *pairs;
+    size_t count;
+};
+
+// Those that are not there yet. False: no room.
+static bool add_variables(struct variables *variables, const struct crontab_dialect *dialect,
+                          const struct crontab_setting *setting)
+{
+    for (; setting; setting = setting->before) {
+        size_t at = 0;
+        while (at < variables->count && strcmp(variables->pairs[at].key, setting->name) != 0)
+            at++;
+        if (at < variables->count || crontab_job_judge_setting(dialect, setting))
+            continue;
+        if (variables->count == LIMIT_ENVIRONMENT_COUNT_MAX)
+            return false;
+        variables->pairs[variables->count++] = (struct definition_pair){setting->name, setting->value};
+    }
+    return true;
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    return strcmp(((const struct definition_pair *)a)->key, ((const struct definition_pair *)b)->key);
+}
+
+static bool set_environment(const struct crontab_job_source *source, const struct crontab_item *item,
+                            struct arena *arena, struct definition *definition)
+{
+    const struct crontab_dialect *dialect = source->dialect;
+    const struct crontab_setting path = {"PATH", dialect->path, source->session};
+    struct variables variables = {arena_take(arena, LIMIT_ENVIRONMENT_COUNT_MAX, sizeof *variables.pairs), 0};
+    if (!add_variables(&variables, dialect, item->settings) ||
+        !add_variables(&variables, dialect, dialect->path ? &path : NULL))
+        return false;
+    qsort(variables.pairs, variables.count, sizeof *variables.pairs, compare_keys);
+    definition->environment = variables.pairs;
+    definition->environment_count = variables.count;
+    return true;
+}
+
+// ---- what and when ----
+
+static void set_command(const struct crontab_item *item, struct arena *arena, struct definition *definition)
+{
+    const char *shell = crontab_setting(item, "SHELL");
+    definition->standard_input = item->input;
+    if (!shell || strcmp(shell, "/bin/sh") == 0) {
+        definition->shell = item->command;
+        return;
+    }
+    const char **argv = arena_take(arena, 3, sizeof *argv);
+    argv[0] = shell;
+    argv[1] = "-c";
+    argv[2] = item->command;
+    definition->argv = argv;
+    definition->argument_count = 3;
+}
+
+// Does the daemon go by what the clock shows when summer time begins and ends, where katydid would not?
+static bool follows_clock(const struct crontab_dialect *dialect, const char *expression)
+{
+    struct cron cron;
+    struct trigger_error error;
+    bool does = dialect->kind == CRONTAB_DIALECT_BUSYBOX || (dialect->path && *expression == '*');
+    return does && cron_parse(expression, "", &cron, &error) && !cron.is_real_time;
+}
+
+static uint64_t delay_ms_of(const struct crontab_dialect *dialect, const struct crontab_item *item)
+{
+    const char *text = crontab_setting(item, "RANDOM_DELAY");
+    long minutes = text && dialect->kind == CRONTAB_DIALECT_CRONIE ? strtol(text, NULL, 10) : 0;
+    return minutes > 0 && minutes <= DELAY_MINUTES_MAX
+               ? MIN_OF((uint64_t)minutes * 60000, (uint64_t)LIMIT_JITTER_MS_MAX)
+               : 0;
+}
+
+static void set_trigger(const struct crontab_job_source *source, const struct crontab_item *item,
+                        struct arena *arena, struct definition *definition)
+{
+    struct definition_trigger *trigger = arena_take(arena, 1, sizeof *trigger);
+    definition->triggers = trigger;
+    definition->trigger_count = 1;
+    if (item->pause_ms) {
+        *trigger = (struct definition_trigger){
+            .kind = DEFINITION_EVERY, .period_ms = item->pause_ms, .from_end = true};
+    } else if (strcmp(item->expression, "@reboot") == 0) {
+        trigger->kind = DEFINITION_BOOT;
+        definition->spread = source->is_anywhere ? DEFINITION_SPREAD_ALL : DEFINITION_SPREAD_ONE;
+    } else {
+        *trigger = (struct definition_trigger){.kind = DEFINITION_CRON, .expression = item->expression};
+        definition->jitter_ms = delay_ms_of(source->dialect, item);
+    }
+    if (trigger->expression && strcmp(definition->zone, "UTC") != 0 &&
+        follows_clock(source->dialect, trigger->expression)) {
+        definition->gap = DEFINITION_GAP_SKIP;
+        definition->overlap = DEFINITION_OVERLAP_TWICE;
+    }
+}
+
+// A definition that no codec would take is not written down as a job.
+static bool fits(const struct definition *definition)
+{
+    struct buffer body = {0};
+    struct arena arena = {0};
+    struct definition signed_ = *definition, again;
+    signed_.life = signed_.version = 1;
+    definition_encode(&signed_, &body);
+    bool is_fine = body.size < LIMIT_DEFINITION_SIZE_MAX - 1024 &&
+                   definition_decode(buffer_view(&body), &arena, &again) == 0;
+    buffer_deinit(&body);
+    arena_deinit(&arena);
+    return is_fine;
+}
+
+static struct definition new_job(const struct crontab_job_source *source, const struct crontab_item *item)
+{
+    const char *zone = source->dialect->has_zone ? crontab_setting(item, "CRON_TZ") : NULL;
+    const char *home = source->dialect->path ? crontab_setting(item, "HOME") : NULL;
+    struct definition definition = {
+        .namespace_name = "main",
+        .name = "x",
+        .zone = zone && *zone ? zone : source->zone,
+        .directory = home && *home == '/' ? home : NULL,
+        .catch_up = DEFINITION_CATCH_UP_NONE,
+        .busy = source->dialect->overlaps && !item->is_single ? DEFINITION_BUSY_ALLOW : DEFINITION_BUSY_SKIP,
+        .on_lost = DEFINITION_ON_LOST_REPORT,
+        .time_limit_ms = DEFINITION_TIME_LIMIT_MS_NONE,
+        .background = DEFINITION_BACKGROUND_KEEP,
+        .privileges = DEFINITION_PRIVILEGES_GAIN,
+    };
+    snprintf(definition.user, sizeof definition.user, "%s", item->user ? item->user : source->user);
+    snprintf(definition.node, sizeof definition.node, "%s", source->is_anywhere ? "" : source->machine);
+    return definition;
+}
+
+const char *crontab_job_make(const struct crontab_job_source *source, const struct crontab_item *item,
+                             struct arena *arena, struct definition *ret)
+{
+    struct definition definition = new_job(source, item);
+    struct zone_file zone;
+    char why[ZONE_FILE_WHY_ROOM];
+    if (source->is_here && !getpwnam(definition.user))
+        return say(arena, "there is no user %s on this machine", definition.user);
+    if (definition.zone != source->zone && !zone_file_open(definition.zone, &zone, why))
+        return say(arena, "CRON_TZ=%.60s: %s", definition.zone, why);
+    set_trigger(source, item, arena, &definition);
+    set_command(item, arena, &definition);
+    if (!set_environment(source, item, arena, &definition))
+        return "more variables are set for it than a job may have";
+    if (!fits(&definition))
+        return "it does not fit a job: too long, or its shell is missing";
+    *ret = definition;
+    return NULL;
+}
