@@ -6,7 +6,7 @@
 #include "proto/control.pb-c.h"
 
 static const struct codec_field REQUEST_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_QUEUE),
+    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_BACKUP),
     CODEC_JOB_TEXT(2, struct control_request, job),
     CODEC_TEXT(3, struct control_request, run, LIMIT_TEXT_SIZE_MAX),
     CODEC_BLOBS(4, struct control_request, records, record_count, CONTROL_RECORD_COUNT_MAX,

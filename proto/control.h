@@ -41,6 +41,9 @@ enum control_request_kind {
     CONTROL_REJOIN,  // some node of the fleet is at one of the addresses `names`
     CONTROL_QUEUE, // of each node, or of `names`: reply.queue, then reply.turn for each of its first `limit`
                    // runs (of `job`): those that run, then the others as they will have their turn
+    // reply.record each: the table without orders; with `job` its history, `limit` due times of it; with
+    // `run` too, `limit` segments of that output from from_number on
+    CONTROL_BACKUP,
 };
 
 struct control_request {

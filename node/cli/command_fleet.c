@@ -8,6 +8,9 @@ static const struct command_option INIT[] = {
     {"label", "K=V", true, "a label of this node, for --where"},
     {"fleet", "NAME", false, "what the fleet is called (default: like the node)"},
     {"passphrase", NULL, false, "seal your keys with a passphrase"},
+    {"from", "FILE", false,
+     "bring back the fleet of a backup, in the place of the node that made it, or of --name"},
+    {"passphrase-file", "FILE", false, "with --from: its first line opens the backup (else it is asked for)"},
     {"service", NULL, false, "and run the agent as a service, which starts with the machine"},
 };
 
@@ -68,6 +71,12 @@ static const struct command_option KEY[] = {
     {"expires", "TIME", false, "grant: until then, or never (the default)"},
     {"adopt", NULL, false, "revoke: sign their jobs as yours, so that they go on"},
     {"root", "FILE", false, "grant, revoke: the root key (default root.key among your keys)"},
+};
+
+static const struct command_option BACKUP[] = {
+    {"history", NULL, false, "also what became of each due time, and the output of runs"},
+    {"no-key", NULL, false, "without your operator key; init --from will need one"},
+    {"passphrase-file", "FILE", false, "its first line seals the backup (else it is asked for)"},
 };
 
 static const struct command COMMANDS[] = {
@@ -184,6 +193,14 @@ static const struct command COMMANDS[] = {
         .example = "key grant anna.request --namespace lab --action pause --action trigger",
         COMMAND_OPTIONS(KEY),
         .run = commands_key,
+    },
+    {
+        .name = "backup",
+        .arguments = {"[FILE]", 0, 1},
+        .help = "seal jobs, pauses, labels and people in a file, for init --from",
+        .example = "backup home.katydid --history",
+        COMMAND_OPTIONS(BACKUP),
+        .run = commands_backup,
     },
 };
 

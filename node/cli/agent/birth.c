@@ -40,7 +40,8 @@ static struct envelope parse(struct bytes verified)
     return envelope;
 }
 
-void birth_add_record(struct birth_records *records, const struct hash *id, struct bytes envelope)
+struct effect_write *birth_add_record(struct birth_records *records, const struct hash *id,
+                                      struct bytes envelope)
 {
     const struct envelope parsed = parse(envelope);
     *APPEND(records->writes, records->count, records->capacity) =
@@ -49,6 +50,7 @@ void birth_add_record(struct birth_records *records, const struct hash *id, stru
                               .record_kind = parsed.kind,
                               .signer = parsed.signer,
                               .envelope = envelope};
+    return &records->writes[records->count - 1];
 }
 
 // Under the name by which the core keeps the members it has met.
@@ -162,4 +164,60 @@ int birth_save(const struct agent_dir *dir, const struct birth *birth)
     }
     make_ballasts(dir);
     return COMMAND_DONE;
+}
+
+// What proves to the runner that this node belongs to the fleet. free() it.
+static struct bytes *prove(const struct directory *directory, const struct node_id *self, size_t *ret_count)
+{
+    struct record_queue queue = {0};
+    struct record_id id;
+    struct bytes *views = NULL;
+    size_t capacity = 0;
+    directory_prove(directory, self, &queue);
+    while (record_queue_take(&queue, &id))
+        *APPEND(views, *ret_count, capacity) = directory_record_bytes(directory_find_record(directory, &id));
+    record_queue_deinit(&queue);
+    return views;
+}
+
+static void add_known(struct birth_records *records, const struct birth_known *known)
+{
+    const struct authority_log *log = known->log;
+    const struct reconcile_view nodes = directory_live(known->directory);
+    birth_add_record(records, &log->fleet.hash, buffer_view(&log->genesis_envelope));
+    for (size_t i = 0; i < log->entry_count; i++)
+        birth_add_record(records, &log->entries[i]->id.hash, buffer_view(&log->entries[i]->envelope));
+    for (size_t i = 0; i < nodes.count; i++) {
+        const struct record_id id = {nodes.items[i].id};
+        birth_add_record(records, &id.hash,
+                         directory_record_bytes(directory_find_record(known->directory, &id)));
+    }
+}
+
+int birth_save_member(const struct agent_dir *dir, const struct birth_known *known,
+                      const struct agent_keys *keys, struct birth_records *records, struct bytes seeds)
+{
+    const struct authority_log *log = known->log;
+    const struct public_key key = agent_keys_node_key(keys);
+    const struct node_id self = node_id_of(&key);
+    size_t node_count = 0;
+    add_known(records, known);
+    struct bytes *node = prove(known->directory, &self, &node_count);
+    struct bytes *authority = base_alloc(log->entry_count + 1, sizeof *authority);
+    for (size_t i = 0; i < log->entry_count; i++)
+        authority[i] = buffer_view(&log->entries[i]->envelope);
+    struct birth birth = {.keys = keys,
+                          .records = records,
+                          .seeds = seeds,
+                          .runner = {.pin = {.fleet = log->fleet, .node_key = key},
+                                     .genesis = buffer_view(&log->genesis_envelope),
+                                     .authority = authority,
+                                     .authority_count = log->entry_count,
+                                     .node = node,
+                                     .node_count = node_count}};
+    snprintf(birth.runner.pin.node_name, NAME_ROOM, "%s", directory_find(known->directory, &self)->name);
+    int status = birth_save(dir, &birth);
+    free(authority);
+    free(node);
+    return status;
 }

@@ -16,7 +16,6 @@
 #include "node/io/file.h"
 
 enum {
-    KEY_FILE_SIZE_MAX = 4096,
     KEY_FILE_VERSION = 1,
 };
 
@@ -132,7 +131,7 @@ static int write_file(const char *path, const char *text, bool may_replace)
     return error;
 }
 
-static int read_file(const char *path, char out[KEY_FILE_SIZE_MAX])
+static int read_file(const char *path, char out[KEYSTORE_FILE_ROOM])
 {
     struct stat status;
     int file = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
@@ -143,7 +142,7 @@ static int read_file(const char *path, char out[KEY_FILE_SIZE_MAX])
         return print_failure("the key file %s cannot be read: %s", path, strerror(error));
     }
     int outcome = check_private(path, &status, "600");
-    ssize_t size = outcome ? 0 : read(file, out, KEY_FILE_SIZE_MAX - 1);
+    ssize_t size = outcome ? 0 : read(file, out, KEYSTORE_FILE_ROOM - 1);
     close(file);
     if (!outcome && (size <= 0 || !S_ISREG(status.st_mode)))
         return print_failure("%s: not a key file", path);
@@ -178,6 +177,14 @@ static bool find_hex(const char *text, const char *word, void *out, size_t size)
            hex_decode(value, out, size);
 }
 
+int keystore_write(const char *path, const struct keystore_text *file)
+{
+    int error = write_file(path, file->text, false);
+    if (error == -EEXIST)
+        return print_failure("%s is there already, and a key is never overwritten; move it away", path);
+    return error ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
+}
+
 int keystore_save(const char *path, const struct keystore_key *key, const char *passphrase)
 {
     char secret[2 * PASSPHRASE_SEALED_SIZE + 1];
@@ -189,17 +196,15 @@ int keystore_save(const char *path, const struct keystore_key *key, const char *
         hex_encode(sealed, sizeof sealed, secret);
     else
         hex_encode(key->seed, sizeof key->seed, secret);
-    char text[KEY_FILE_SIZE_MAX];
-    snprintf(text, sizeof text, "katydid-key %d\nrole %s\nfleet %s\nname %s\npublic %s\n%s %s\n",
+    struct keystore_text file;
+    snprintf(file.text, sizeof file.text, "katydid-key %d\nrole %s\nfleet %s\nname %s\npublic %s\n%s %s\n",
              KEY_FILE_VERSION, key->role == KEYSTORE_ROOT ? "root" : "operator",
              print_hex(&key->fleet, HASH_SIZE).text, key->name,
              print_hex(&key->public_key, PUBLIC_KEY_SIZE).text, passphrase ? "sealed" : "seed", secret);
-    int error = write_file(path, text, false);
+    int status = keystore_write(path, &file);
     sodium_memzero(secret, sizeof secret);
-    sodium_memzero(text, sizeof text);
-    if (error == -EEXIST)
-        return print_failure("%s is there already, and a key is never overwritten; move it away", path);
-    return error ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
+    sodium_memzero(&file, sizeof file);
+    return status;
 }
 
 static int open_seed(const char *path, const char *text, struct keystore_key *key)
@@ -210,7 +215,7 @@ static int open_seed(const char *path, const char *text, struct keystore_key *ke
         return COMMAND_DONE;
     if (!find_hex(text, "sealed", sealed, sizeof sealed))
         return print_failure("%s: not a key file of this version", path);
-    int status = passphrase_ask(false, &passphrase);
+    int status = passphrase_ask("the key", false, &passphrase);
     if (status != COMMAND_DONE)
         return status;
     if (!passphrase_open(passphrase, sealed, key->seed))
@@ -232,22 +237,42 @@ static bool parse_key(const char *text, struct keystore_key *key)
     return key->role == KEYSTORE_ROOT || strcmp(role, "operator") == 0;
 }
 
-int keystore_load(const char *path, struct keystore_key *ret_key)
+static int parse(const char *name, const struct keystore_text *file, struct keystore_key *ret_key)
 {
-    char text[KEY_FILE_SIZE_MAX];
-    struct keystore_key key = {0};
-    int status = read_file(path, text);
+    *ret_key = (struct keystore_key){0};
+    return parse_key(file->text, ret_key) ? COMMAND_DONE
+                                          : print_failure("%s: not a key file of this version", name);
+}
+
+int keystore_read(const char *path, struct keystore_text *ret_file, struct keystore_key *ret_key)
+{
+    int status = read_file(path, ret_file->text);
+    return status == COMMAND_DONE ? parse(path, ret_file, ret_key) : status;
+}
+
+int keystore_open(const char *name, const struct keystore_text *file, struct keystore_key *ret_key)
+{
+    struct keystore_key key;
+    int status = parse(name, file, &key);
     if (status == COMMAND_DONE)
-        status = parse_key(text, &key) ? open_seed(path, text, &key)
-                                       : print_failure("%s: not a key file of this version", path);
-    sodium_memzero(text, sizeof text);
+        status = open_seed(name, file->text, &key);
     struct envelope_signer signer = keystore_signer(&key);
     if (status == COMMAND_DONE && memcmp(&signer.key, &key.public_key, sizeof signer.key) != 0)
-        status = print_failure("%s: damaged: its two halves do not belong together", path);
+        status = print_failure("%s: damaged: its two halves do not belong together", name);
     sodium_memzero(&signer, sizeof signer);
     if (status == COMMAND_DONE)
         *ret_key = key;
     keystore_wipe(&key);
+    return status;
+}
+
+int keystore_load(const char *path, struct keystore_key *ret_key)
+{
+    struct keystore_text file;
+    int status = read_file(path, file.text);
+    if (status == COMMAND_DONE)
+        status = keystore_open(path, &file, ret_key);
+    sodium_memzero(&file, sizeof file);
     return status;
 }
 
@@ -256,7 +281,7 @@ int keystore_load(const char *path, struct keystore_key *ret_key)
 int keystore_load_seen(const char *directory, struct keystore_seen *ret_seen)
 {
     char *path = keystore_path(directory, SEEN_FILE);
-    char text[KEY_FILE_SIZE_MAX] = "", number[24];
+    char text[KEYSTORE_FILE_ROOM] = "", number[24];
     struct keystore_seen seen = {0};
     int status = COMMAND_DONE;
     if (access(path, F_OK) == 0) {
@@ -277,7 +302,7 @@ int keystore_load_seen(const char *directory, struct keystore_seen *ret_seen)
 int keystore_save_seen(const char *directory, const struct keystore_seen *seen)
 {
     char *path = keystore_path(directory, SEEN_FILE);
-    char text[KEY_FILE_SIZE_MAX];
+    char text[KEYSTORE_FILE_ROOM];
     snprintf(text, sizeof text, "fleet %s\nnumber %llu\nentry %s\n", print_hex(&seen->fleet, HASH_SIZE).text,
              (unsigned long long)seen->number, print_hex(&seen->id, HASH_SIZE).text);
     int error = write_file(path, text, true);

@@ -32,6 +32,12 @@ struct keystore_key {
     struct public_key public_key; // of the seed
 };
 
+enum { KEYSTORE_FILE_ROOM = 4096 };
+
+struct keystore_text { // a key file; wipe it with sodium_memzero
+    char text[KEYSTORE_FILE_ROOM];
+};
+
 struct keystore_seen {
     struct fleet_id fleet;
     uint64_t number; // of the authority entry; 0: genesis
@@ -58,6 +64,12 @@ bool keystore_exists(const char *directory);
 // A file of its own, never over one that exists, durable. passphrase NULL: not sealed.
 int keystore_save(const char *path, const struct keystore_key *key, const char *passphrase) WARN_UNUSED;
 int keystore_load(const char *path, struct keystore_key *ret_key) WARN_UNUSED;
+// The same in steps, for who carries a key file as it is. Reading asks for no passphrase and leaves out the
+// seed; `name` is what the text is called when something is wrong.
+int keystore_read(const char *path, struct keystore_text *ret_file, struct keystore_key *ret_key) WARN_UNUSED;
+int keystore_open(const char *name, const struct keystore_text *file,
+                  struct keystore_key *ret_key) WARN_UNUSED;
+int keystore_write(const char *path, const struct keystore_text *file) WARN_UNUSED;
 // path of a file in the directory; free() it.
 char *keystore_path(const char *directory, const char *file);
 

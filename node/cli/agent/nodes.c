@@ -49,6 +49,16 @@ bool nodes_fill(struct bytes parcel, const struct authority_log *log, struct dir
     return is_genuine;
 }
 
+bool nodes_verify(const struct directory *directory, const struct fleet_id *fleet, struct bytes record,
+                  struct envelope *ret_envelope, struct record_id *ret_id)
+{
+    if (envelope_parse(record, ret_envelope) || ret_envelope->kind < ENVELOPE_CLAIM ||
+        ret_envelope->kind > ENVELOPE_SEGMENT)
+        return false;
+    const struct directory_node *node = directory_find(directory, &ret_envelope->signer);
+    return node && !node->is_purged && envelope_verify(ret_envelope, fleet, &node->key, ret_id) == 0;
+}
+
 int nodes_load(struct session *session)
 {
     struct client *client = &session->client;
@@ -163,12 +173,14 @@ struct node_record nodes_record(const struct session *session, const struct dire
     return record;
 }
 
-void nodes_sign(const struct session *session, const struct node_record *record, struct buffer *out)
+struct record_id nodes_sign(const struct session *session, const struct node_record *record,
+                            struct buffer *out)
 {
     struct buffer body = {0};
     node_record_encode(record, &body);
-    envelope_sign(&session->signer.key, ENVELOPE_NODE, buffer_view(&body), out);
+    const struct record_id id = envelope_sign(&session->signer.key, ENVELOPE_NODE, buffer_view(&body), out);
     buffer_deinit(&body);
+    return id;
 }
 
 int nodes_expel(const struct session *session, const struct directory_node *node, bool is_purged,

@@ -12,6 +12,10 @@
 bool nodes_fill(struct bytes parcel, const struct authority_log *log,
                 struct directory *directory) WARN_UNUSED;
 
+// Is it a record of the ledger by a node of the directory whose word was not purged?
+bool nodes_verify(const struct directory *directory, const struct fleet_id *fleet, struct bytes record,
+                  struct envelope *ret_envelope, struct record_id *ret_id) WARN_UNUSED;
+
 // As session_open_signing, with all records about nodes that the agent has in session->directory.
 int nodes_open(const struct command_line *line, struct session *ret_session) WARN_UNUSED;
 int nodes_load(struct session *session) WARN_UNUSED; // the same for a session that is open
@@ -29,6 +33,7 @@ int nodes_check_unique(const struct directory *directory, const char *text,
 // Appends the envelope that expels the node; the machines it let in stay.
 int nodes_expel(const struct session *session, const struct directory_node *node, bool is_purged,
                 struct buffer *out) WARN_UNUSED;
-void nodes_sign(const struct session *session, const struct node_record *record, struct buffer *out);
+struct record_id nodes_sign(const struct session *session, const struct node_record *record,
+                            struct buffer *out);
 
 #endif

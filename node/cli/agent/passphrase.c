@@ -49,16 +49,16 @@ static bool ask(const char *question, char **ret_answer)
     return part > 0;
 }
 
-int passphrase_ask(bool is_new, char **ret_passphrase)
+int passphrase_ask(const char *what, bool is_new, char **ret_passphrase)
 {
     const char *given = getenv("KATYDID_PASSPHRASE");
     if (given && strlen(given) <= PASSPHRASE_SIZE_MAX) {
         *ret_passphrase = base_copy_text(given);
         return COMMAND_DONE;
     }
-    if (!ask(is_new ? "passphrase for the new keys: " : "passphrase: ", ret_passphrase))
+    if (!ask(print_format("passphrase for %s: ", what).text, ret_passphrase))
         return print_failure(
-            "the key needs a passphrase and there is no terminal to ask on; set KATYDID_PASSPHRASE");
+            "%s needs a passphrase and there is no terminal to ask on; set KATYDID_PASSPHRASE", what);
     char *again = NULL;
     bool is_sure = !is_new || (ask("again: ", &again) && strcmp(again, *ret_passphrase) == 0);
     passphrase_wipe(again);

@@ -12,8 +12,9 @@ enum {
     PASSPHRASE_SIZE_MAX = 1024,
 };
 
-// Takes $KATYDID_PASSPHRASE, else asks on the terminal (twice when `is_new`). A command_status.
-int passphrase_ask(bool is_new, char **ret_passphrase) WARN_UNUSED;
+// Takes $KATYDID_PASSPHRASE, else asks on the terminal (twice when `is_new`) for that of `what`: "the
+// key". A command_status.
+int passphrase_ask(const char *what, bool is_new, char **ret_passphrase) WARN_UNUSED;
 void passphrase_wipe(char *passphrase); // zeroes and frees; NULL is fine
 
 // False when the memory it takes is not there.

@@ -76,6 +76,13 @@ static int take_time(struct client *client, struct signer *signer)
     return COMMAND_DONE;
 }
 
+int sign_open_with(const struct keystore_key *key, const struct trust *trust, struct signer *ret_signer)
+{
+    int status = check_key(trust, key);
+    *ret_signer = (struct signer){.trust = trust, .key = keystore_signer(key)};
+    return status == COMMAND_DONE ? check_operator(ret_signer) : status;
+}
+
 int sign_open(const struct command_line *line, struct client *client, const struct trust *trust,
               struct signer *ret_signer)
 {
@@ -83,11 +90,7 @@ int sign_open(const struct command_line *line, struct client *client, const stru
     *ret_signer = (struct signer){.trust = trust};
     int status = load_key(line, trust, &key);
     if (status == COMMAND_DONE)
-        status = check_key(trust, &key);
-    if (status == COMMAND_DONE) {
-        ret_signer->key = keystore_signer(&key);
-        status = check_operator(ret_signer);
-    }
+        status = sign_open_with(&key, trust, ret_signer);
     keystore_wipe(&key);
     if (status == COMMAND_DONE)
         status = take_time(client, ret_signer);

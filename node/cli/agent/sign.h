@@ -9,6 +9,8 @@
 #include "crdt/stamp.h"
 #include "node/cli/agent/trust.h"
 
+struct keystore_key;
+
 struct signer {
     const struct trust *trust;  // borrowed
     struct envelope_signer key; // wiped by sign_close
@@ -20,6 +22,9 @@ struct signer {
 // A command_status, said on stderr.
 int sign_open(const struct command_line *line, struct client *client, const struct trust *trust,
               struct signer *ret_signer) WARN_UNUSED;
+// Without an agent, so for nothing that has a stamp. sign_close is needed either way.
+int sign_open_with(const struct keystore_key *key, const struct trust *trust,
+                   struct signer *ret_signer) WARN_UNUSED;
 void sign_close(struct signer *signer);
 
 // Whether this operator may do that at all; says what is missing. user NULL: none concerned.

@@ -10,14 +10,11 @@
 #include "node/cli/agent/passphrase.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/restore.h"
 #include "node/cli/commands/service.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
-
-enum {
-    WEIGHT_USUAL = 100,
-};
 
 struct making {
     char node_name[NAME_ROOM];
@@ -61,7 +58,7 @@ static int read_options(const struct command_line *line, struct making *making)
     if (status == COMMAND_DONE)
         status = option_labels(line, &making->arena, &making->labels);
     if (status == COMMAND_DONE && command_line_has(line, "passphrase"))
-        status = passphrase_ask(true, &making->passphrase);
+        status = passphrase_ask("the key", true, &making->passphrase);
     return status;
 }
 
@@ -117,7 +114,7 @@ static struct record_id make_node_record(struct making *making)
     struct node_record record = {
         .node_key = agent_keys_node_key(&making->node),
         .labels = making->labels,
-        .weight = WEIGHT_USUAL,
+        .weight = BIRTH_WEIGHT,
         .serial = 1,
         .authority_number = 1,
     };
@@ -215,7 +212,7 @@ static int make_and_save(const struct command_line *line, struct making *making,
     return status;
 }
 
-int commands_init(const struct command_line *line)
+static int make_fleet(const struct command_line *line)
 {
     struct making making = {0};
     struct agent_dir dir;
@@ -230,5 +227,15 @@ int commands_init(const struct command_line *line)
         free(path);
     }
     forget(&making);
+    return status;
+}
+
+int commands_init(const struct command_line *line)
+{
+    bool restores = command_line_has(line, "from");
+    if (!restores && command_line_has(line, "passphrase-file"))
+        return print_usage(
+            "--passphrase-file opens a backup: add --from FILE, or for new keys write --passphrase");
+    int status = restores ? restore_fleet(line) : make_fleet(line);
     return status == COMMAND_DONE ? service_finish(line) : status;
 }

@@ -243,40 +243,6 @@ static int check(struct joining *joining)
 
 // ---- to disk ----
 
-// What proves to the runner that this node belongs to the fleet. free() it.
-static struct bytes *prove_self(struct newcomer *newcomer, size_t *ret_count)
-{
-    struct record_queue queue = {0};
-    struct record_id id;
-    struct bytes *views = NULL;
-    size_t capacity = 0;
-    directory_prove(&newcomer->directory, &newcomer->self->id, &queue);
-    while (record_queue_take(&queue, &id))
-        *APPEND(views, *ret_count, capacity) =
-            directory_record_bytes(directory_find_record(&newcomer->directory, &id));
-    record_queue_deinit(&queue);
-    return views;
-}
-
-// All that was proved, for the network process: it finds the others by their alive records.
-static void pack(struct joining *joining, struct birth_records *out)
-{
-    struct newcomer *newcomer = &joining->newcomer;
-    const struct authority_log *log = &newcomer->log;
-    const struct reconcile_view nodes = directory_live(&newcomer->directory);
-    birth_add_record(out, &log->fleet.hash, buffer_view(&log->genesis_envelope));
-    for (size_t i = 0; i < log->entry_count; i++)
-        birth_add_record(out, &log->entries[i]->id.hash, buffer_view(&log->entries[i]->envelope));
-    for (size_t i = 0; i < nodes.count; i++) {
-        const struct record_id id = {nodes.items[i].id};
-        birth_add_record(out, &id.hash,
-                         directory_record_bytes(directory_find_record(&newcomer->directory, &id)));
-    }
-    birth_add_record(out, &joining->keys_id.hash, buffer_view(&joining->keys_record));
-    for (size_t i = 0; i < newcomer->member_count; i++)
-        birth_add_member(out, newcomer->members[i]);
-}
-
 static void add_seeds(const struct token *token, struct buffer *out)
 {
     for (size_t i = 0; i < token->address_count; i++) {
@@ -287,31 +253,18 @@ static void add_seeds(const struct token *token, struct buffer *out)
     }
 }
 
+// The network process finds the others by their alive records.
 static int save(struct joining *joining)
 {
     struct newcomer *newcomer = &joining->newcomer;
-    size_t node_count = 0;
-    struct bytes *node = prove_self(newcomer, &node_count);
-    struct bytes *authority = base_alloc(newcomer->log.entry_count + 1, sizeof *authority);
     struct birth_records records = {0};
     struct buffer seeds = {0};
-    for (size_t i = 0; i < newcomer->log.entry_count; i++)
-        authority[i] = buffer_view(&newcomer->log.entries[i]->envelope);
-    pack(joining, &records);
+    birth_add_record(&records, &joining->keys_id.hash, buffer_view(&joining->keys_record));
+    for (size_t i = 0; i < newcomer->member_count; i++)
+        birth_add_member(&records, newcomer->members[i]);
     add_seeds(&joining->token, &seeds);
-    struct birth birth = {.keys = &joining->keys,
-                          .records = &records,
-                          .seeds = buffer_view(&seeds),
-                          .runner = {.pin = {.fleet = joining->token.fleet, .node_key = newcomer->self->key},
-                                     .genesis = buffer_view(&newcomer->log.genesis_envelope),
-                                     .authority = authority,
-                                     .authority_count = newcomer->log.entry_count,
-                                     .node = node,
-                                     .node_count = node_count}};
-    snprintf(birth.runner.pin.node_name, NAME_ROOM, "%s", newcomer->self->name);
-    int status = birth_save(&joining->dir, &birth);
-    free(authority);
-    free(node);
+    int status = birth_save_member(&joining->dir, &(struct birth_known){&newcomer->log, &newcomer->directory},
+                                   &joining->keys, &records, buffer_view(&seeds));
     birth_records_deinit(&records);
     buffer_deinit(&seeds);
     return status;

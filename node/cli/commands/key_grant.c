@@ -89,7 +89,7 @@ static int save(const struct command_line *line, const struct keystore_key *key,
     int status = out ? COMMAND_DONE : keystore_prepare(keys);
     *ret_path = out ? base_copy_text(out) : keystore_path(keys, KEYSTORE_OPERATOR_FILE);
     if (status == COMMAND_DONE && command_line_has(line, "passphrase"))
-        status = passphrase_ask(true, &passphrase);
+        status = passphrase_ask("the key", true, &passphrase);
     if (status == COMMAND_DONE)
         status = keystore_save(*ret_path, key, passphrase);
     passphrase_wipe(passphrase);

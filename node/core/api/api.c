@@ -42,6 +42,7 @@ static const struct {
     [CONTROL_LEAVE] = {api_leave, NULL},
     [CONTROL_REJOIN] = {api_rejoin, NULL},
     [CONTROL_QUEUE] = {api_queue, api_queue_done},
+    [CONTROL_BACKUP] = {api_backup, api_backup_done},
 };
 
 void api_request(struct api *api, uint64_t client, const struct control_request *request)
@@ -74,6 +75,10 @@ static bool wants(const struct answer *answer, const struct event_row *row)
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source)
 {
     struct answer *answer = answer_find(api->answers, query);
+    if (answer && answer->kind == CONTROL_BACKUP) {
+        api_backup_row(api, answer, row);
+        return;
+    }
     // One record may tell of what was and, written under a false clock, of what never was.
     if (!answer || !wants(answer, row) || learn_is_false(api->intake, row))
         return;

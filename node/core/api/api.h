@@ -61,6 +61,11 @@ void api_members(struct api *api, uint64_t client, const struct control_request 
 void api_clock_trust(struct api *api, uint64_t client, const struct control_request *request);
 void api_clock_trusted(struct api *api, struct answer *answer); // that is durable
 
+// api_backup.c
+void api_backup(struct api *api, uint64_t client, const struct control_request *request);
+void api_backup_row(struct api *api, struct answer *answer, const struct event_row *row);
+void api_backup_done(struct api *api, struct answer *answer);
+
 // api_jobs.c
 void api_jobs(struct api *api, uint64_t client, const struct control_request *request);
 void api_jobs_done(struct api *api, struct answer *answer);

@@ -41,7 +41,7 @@ struct answer {
     char job[NAME_JOB_ROOM];
     char run_prefix[2 * RUN_ID_SIZE + 1];
     struct run_id run;
-    struct hash cause; // WAIT: the order; WHY: the occurrence
+    struct hash cause; // WAIT: the order; WHY: the occurrence; BACKUP: the record told last
     int64_t at_ms;
     uint32_t limit, next_segment;
     bool failed, duplicates, follow, local;

@@ -1,0 +1,169 @@
+#include "node/cli/agent/archive.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/cli/agent/passphrase.h"
+#include "node/cli/output/print.h"
+#include "node/io/clock.h"
+#include "node/io/file.h"
+#include "proto/limits.h"
+
+#define KIN   "katydid-backup-"
+#define MAGIC KIN "1\n"
+
+enum {
+    KEY_SIZE = crypto_secretstream_xchacha20poly1305_KEYBYTES,
+    HEADER_SIZE = crypto_secretstream_xchacha20poly1305_HEADERBYTES,
+    SEAL_SIZE = crypto_secretstream_xchacha20poly1305_ABYTES,
+    LAST = crypto_secretstream_xchacha20poly1305_TAG_FINAL,
+    ITEM_SIZE_MAX = 1 + LIMIT_CONTROL_FRAME_SIZE_MAX,
+    FILE_SIZE_MAX = 1024 * 1024 * 1024,
+};
+
+static void wipe(struct buffer *buffer)
+{
+    if (buffer->data)
+        sodium_memzero(buffer->data, buffer->size);
+    buffer_deinit(buffer);
+}
+
+static int load_passphrase(const char *path, char **ret_passphrase)
+{
+    struct buffer text = {0};
+    int error = file_load(path, PASSPHRASE_SIZE_MAX, &text);
+    buffer_add_u8(&text, 0);
+    text.data[strcspn((const char *)text.data, "\r\n")] = 0;
+    if (!error)
+        *ret_passphrase = base_copy_text((const char *)text.data);
+    wipe(&text);
+    return error ? print_failure("--passphrase-file %s: %s", path, strerror(-error)) : COMMAND_DONE;
+}
+
+int archive_ask_passphrase(const struct command_line *line, bool is_new, char **ret_passphrase)
+{
+    const char *path = command_line_find(line, "passphrase-file");
+    return path ? load_passphrase(path, ret_passphrase)
+                : passphrase_ask("the backup", is_new, ret_passphrase);
+}
+
+// ---- writing ----
+
+int archive_begin(struct archive_writer *writer, FILE *file, const char *passphrase)
+{
+    uint8_t key[KEY_SIZE], sealed[PASSPHRASE_SEALED_SIZE], header[HEADER_SIZE];
+    if (!passphrase[0])
+        return print_failure("an empty passphrase seals nothing; choose one");
+    clock_entropy(key, sizeof key);
+    bool is_sealed = passphrase_seal(passphrase, key, sealed);
+    crypto_secretstream_xchacha20poly1305_init_push(&writer->stream, header, key);
+    sodium_memzero(key, sizeof key);
+    if (!is_sealed)
+        return print_failure("not enough memory to seal the backup; make it on a larger machine");
+    writer->file = file;
+    fputs(MAGIC, file);
+    fwrite(sealed, 1, sizeof sealed, file);
+    fwrite(header, 1, sizeof header, file);
+    return COMMAND_DONE;
+}
+
+static void push(struct archive_writer *writer, struct bytes plain, uint8_t tag)
+{
+    size_t size = plain.size + SEAL_SIZE;
+    uint8_t *sealed = base_alloc(4 + size, 1);
+    bytes_store(size, sealed, 4);
+    crypto_secretstream_xchacha20poly1305_push(&writer->stream, sealed + 4, NULL, plain.data, plain.size,
+                                               NULL, 0, tag);
+    fwrite(sealed, 1, 4 + size, writer->file);
+    free(sealed);
+}
+
+void archive_add(struct archive_writer *writer, enum archive_kind kind, struct bytes item)
+{
+    struct buffer plain = {0};
+    buffer_add_u8(&plain, (uint8_t)kind);
+    buffer_add(&plain, item.data, item.size);
+    push(writer, buffer_view(&plain), 0);
+    wipe(&plain);
+}
+
+void archive_end(struct archive_writer *writer)
+{
+    push(writer, bytes_of("", 1), LAST);
+    sodium_memzero(&writer->stream, sizeof writer->stream);
+}
+
+// ---- reading ----
+
+static int load(const char *path, struct buffer *out)
+{
+    int error = strcmp(path, "-") == 0 ? file_read(STDIN_FILENO, FILE_SIZE_MAX, out)
+                                       : file_load(path, FILE_SIZE_MAX, out);
+    if (error)
+        return print_failure("%s: %s", path, strerror(-error));
+    if (out->size < strlen(MAGIC) || memcmp(out->data, KIN, strlen(KIN)) != 0)
+        return print_failure("%s was not made by `katydid backup`; a job file is for `katydid apply`", path);
+    if (memcmp(out->data, MAGIC, strlen(MAGIC)) != 0)
+        return print_failure("%s was made by a later version of katydid; install that one", path);
+    return COMMAND_DONE;
+}
+
+// Each item takes the place of its sealed form. False: the last one was not reached.
+static bool pull_all(struct archive *archive, struct reader *reader, const uint8_t key[KEY_SIZE])
+{
+    crypto_secretstream_xchacha20poly1305_state stream;
+    uint8_t header[HEADER_SIZE], tag = 0, *plain = base_alloc(ITEM_SIZE_MAX, 1);
+    reader_copy(reader, header, sizeof header);
+    bool is_good = crypto_secretstream_xchacha20poly1305_init_pull(&stream, header, key) == 0;
+    while (is_good && tag != LAST) {
+        struct bytes sealed = reader_bytes(reader, reader_u32(reader));
+        is_good = sealed.size > SEAL_SIZE && sealed.size <= ITEM_SIZE_MAX + SEAL_SIZE &&
+                  crypto_secretstream_xchacha20poly1305_pull(&stream, plain, NULL, &tag, sealed.data,
+                                                             sealed.size, NULL, 0) == 0;
+        if (!is_good)
+            break;
+        uint8_t *place = archive->memory.data + (sealed.data - archive->memory.data);
+        memcpy(place, plain, sealed.size - SEAL_SIZE);
+        *APPEND(archive->items, archive->count, archive->capacity) =
+            (struct archive_item){place[0], bytes_of(place + 1, sealed.size - SEAL_SIZE - 1)};
+    }
+    sodium_memzero(plain, ITEM_SIZE_MAX);
+    sodium_memzero(&stream, sizeof stream);
+    free(plain);
+    return is_good && reader_is_done(reader);
+}
+
+static int unseal(struct archive *archive, const char *path, const char *passphrase)
+{
+    uint8_t sealed[PASSPHRASE_SEALED_SIZE], key[KEY_SIZE];
+    struct reader reader;
+    reader_init(&reader, buffer_view(&archive->memory));
+    (void)reader_bytes(&reader, strlen(MAGIC));
+    reader_copy(&reader, sealed, sizeof sealed);
+    if (!reader.failed && !passphrase_open(passphrase, sealed, key))
+        return print_failure("%s: the passphrase does not open it", path);
+    bool is_whole = !reader.failed && pull_all(archive, &reader, key);
+    sodium_memzero(key, sizeof key);
+    return is_whole ? COMMAND_DONE : print_failure("%s is cut short or damaged; take another backup", path);
+}
+
+int archive_open(const struct command_line *line, const char *path, struct archive *ret_archive)
+{
+    char *passphrase = NULL;
+    *ret_archive = (struct archive){0};
+    int status = load(path, &ret_archive->memory);
+    if (status == COMMAND_DONE)
+        status = archive_ask_passphrase(line, false, &passphrase);
+    if (status == COMMAND_DONE)
+        status = unseal(ret_archive, path, passphrase);
+    passphrase_wipe(passphrase);
+    return status;
+}
+
+void archive_close(struct archive *archive)
+{
+    wipe(&archive->memory);
+    free(archive->items);
+    *archive = (struct archive){0};
+}

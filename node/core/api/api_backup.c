@@ -1,0 +1,58 @@
+// api_backup.c - signed records as they are, for a person who wants to keep them elsewhere.
+#include "node/core/api/api.h"
+
+#include "crdt/table.h"
+#include "crdt/table_job.h"
+#include "crdt/table_record.h"
+#include "node/core/client/answer.h"
+#include "node/core/effect.h"
+#include "node/core/event.h"
+#include "node/core/intake/ask.h"
+#include "node/core/self/self.h"
+
+static void reply_record(struct api *api, uint64_t client, struct bytes envelope)
+{
+    struct control_reply reply = {.kind = CONTROL_REPLY_RECORD, .is.record = envelope};
+    answer_reply(api->answers, client, &reply);
+}
+
+// No orders: they would be carried out again.
+static void reply_table(struct api *api, uint64_t client)
+{
+    for (struct table_job *job = NULL; (job = table_next_job(&api->self->table, job));)
+        for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
+            if (record->is_live && record->kind != TABLE_RECORD_ORDER)
+                reply_record(api, client, table_record_bytes(record));
+    answer_last(api->answers, client, 0, "%s", "");
+}
+
+void api_backup(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct effect_query query = {.kind = request->run[0] ? EFFECT_QUERY_SEGMENTS : EFFECT_QUERY_RUNS,
+                                 .until_ms = request->run[0] ? 0 : api->self->wall_ms,
+                                 .from = (uint32_t)request->from_number,
+                                 .limit = MAX_OF(request->limit, 1u)};
+    if (!request->job[0]) {
+        reply_table(api, client);
+    } else if (request->run[0] && !hex_decode(request->run, query.run.b, sizeof query.run.b)) {
+        answer_last(api->answers, client, 1, "that is no id of a run");
+    } else {
+        struct answer *answer = answer_new(api->answers, client, request);
+        query.job = request->run[0] ? "" : answer->job;
+        ask_fleet(api->intake, answer, &query);
+    }
+}
+
+// Rows of one record come one after the other.
+void api_backup_row(struct api *api, struct answer *answer, const struct event_row *row)
+{
+    if (row->kind == EVENT_ROW_STORY || hash_equal(&answer->cause, &row->record))
+        return;
+    answer->cause = row->record;
+    reply_record(api, answer->client, row->envelope);
+}
+
+void api_backup_done(struct api *api, struct answer *answer)
+{
+    answer_finish_anyway(api->answers, answer);
+}
