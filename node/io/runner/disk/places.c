@@ -123,7 +123,7 @@ struct places *places_open(const struct places_wish *wish)
     pthread_t thread;
     places->wish = *wish;
     pthread_mutex_init(&places->mutex, NULL);
-    pthread_cond_init(&places->change, NULL);
+    clock_init_change(&places->change);
     sigfillset(&all); // they are for the thread of the runner
     pthread_sigmask(SIG_SETMASK, &all, &before);
     places->has_thread = has_names(wish) && !pthread_create(&thread, NULL, serve, places);

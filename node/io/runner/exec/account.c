@@ -110,7 +110,7 @@ static struct account_question *ask(const char *name)
     pthread_t thread;
     snprintf(question->account.name, sizeof question->account.name, "%s", name);
     pthread_mutex_init(&question->mutex, NULL);
-    pthread_cond_init(&question->change, NULL);
+    clock_init_change(&question->change);
     sigfillset(&all); // they are for the thread of the runner
     pthread_sigmask(SIG_SETMASK, &all, &before);
     int error = pthread_create(&thread, NULL, answer, question);

@@ -226,7 +226,8 @@ static void become_network_process(const struct child *child, int socket, pid_t 
     if (place_descriptors(fds) && become_owner(child->dir) &&
         prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) == 0 && getppid() == runner)
         execve("/proc/self/exe", (char *const *)(uintptr_t)argv, choose_environment()); // exec changes none
-    fprintf(stderr, "network process: cannot start: %s\n", strerror(errno));
+    fprintf(stderr, "network process: cannot start: %s\n",
+            errno == ENOSYS ? "it needs Linux 5.9 or newer" : strerror(errno));
     _exit(127);
 }
 

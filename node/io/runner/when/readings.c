@@ -34,14 +34,10 @@ struct readings {
 struct readings *readings_new(const struct sensors_machine *machine)
 {
     struct readings *readings = base_alloc(1, sizeof *readings);
-    pthread_condattr_t attributes;
     readings->machine = *machine;
     readings->user_count = 1;
     pthread_mutex_init(&readings->mutex, NULL);
-    pthread_condattr_init(&attributes);
-    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    pthread_cond_init(&readings->change, &attributes);
-    pthread_condattr_destroy(&attributes);
+    clock_init_change(&readings->change);
     return readings;
 }
 
