@@ -19,11 +19,10 @@ add_custom_command(OUTPUT "${made}/unit" DEPENDS katydid manual VERBATIM
     COMMAND ${program} service show systemd > "${made}/unit")
 add_custom_target(documents ALL DEPENDS "${made}/unit")
 
-set(KATYDID_ZSH_DIR "${CMAKE_INSTALL_DATADIR}/zsh/site-functions" CACHE STRING "where zsh looks for completions")
 install(TARGETS katydid)
 install(DIRECTORY "${made}/man1" TYPE MAN)
 install(FILES "${made}/bash" DESTINATION "${CMAKE_INSTALL_DATADIR}/bash-completion/completions" RENAME katydid)
-install(FILES "${made}/zsh" DESTINATION "${KATYDID_ZSH_DIR}" RENAME _katydid)
+install(FILES "${made}/zsh" DESTINATION "${CMAKE_INSTALL_DATADIR}/zsh/site-functions" RENAME _katydid)
 install(FILES "${made}/fish" DESTINATION "${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d" RENAME katydid.fish)
 install(FILES README.md SECURITY.md TYPE DOC)
 # The unit names the program by its whole path, which is known no sooner than `--prefix` is.

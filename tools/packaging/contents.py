@@ -1,0 +1,65 @@
+# contents.py - says what a static binary is made of: the licences for people, a CycloneDX SBOM for programs.
+import json
+
+import cross
+import inputs
+import shell
+
+# Source package: (SPDX licence, its files that must go with a binary).
+LICENCES = {
+    "musl": ("MIT", ("COPYRIGHT",)),
+    "sqlite3": ("blessing", ("LICENSE.md",)),
+    "libuv1": ("MIT AND BSD-2-Clause AND ISC", ("LICENSE", "LICENSE-extra")),
+    "libsodium": ("ISC AND BSD-2-Clause AND CC0-1.0", ("LICENSE", "debian/copyright")),
+    "protobuf-c": ("BSD-2-Clause", ("LICENSE",)),
+    "libyaml": ("MIT", ("License",)),
+    "jansson": ("MIT", ("LICENSE",)),
+    "libzstd": ("BSD-3-Clause", ("LICENSE",)),
+}
+assert set(LICENCES) == {"musl", *cross.LIBRARIES}
+# These ask nothing of a program that is built with them.
+LIBGCC, KERNEL_HEADERS = "GPL-3.0-or-later WITH GCC-exception-3.1", "GPL-2.0-only WITH Linux-syscall-note"
+
+
+def libraries_text(work):
+    parts = []
+    for name, (licence, files) in LICENCES.items():
+        parts.append(f"==== {name} {inputs.find(name).version}: {licence} ====")
+        parts += [(inputs.get(work, name) / file).read_text().strip() for file in files]
+    return "\n\n".join(parts) + "\n"
+
+
+def licences_text(work):
+    return f"==== katydid: Apache-2.0 ====\n\n{(shell.ROOT / 'LICENSE').read_text()}\n{libraries_text(work)}"
+
+
+def sources_text(target):
+    """As a field of a Debian package lists them."""
+    versions = {name: inputs.find(name).version for name in LICENCES}
+    versions["gcc-14"] = inputs.find(cross.LIBGCC, target.libgcc).version
+    return ", ".join(f"{name} (= {version})" for name, version in sorted(versions.items()))
+
+
+def component_of(item, licence):
+    purl = f"pkg:deb/debian/{item.name}@{item.version.replace('+', '%2B')}?arch={item.architecture}&distro={inputs.SUITE}"
+    return {"type": "library", "bom-ref": item.name, "name": item.name, "version": item.version, "purl": purl,
+            "licenses": [{"expression": licence}],
+            "externalReferences": [{"type": "distribution", "url": f"{inputs.ARCHIVE}/{item.path}",
+                                    "hashes": [{"alg": "SHA-256", "content": item.digest}]}]}
+
+
+def sbom_text(release, target, binary):
+    components = [component_of(inputs.find(name), licence) for name, (licence, _) in LICENCES.items()]
+    components += [component_of(inputs.find(cross.LIBGCC, target.libgcc), LIBGCC),
+                   component_of(inputs.find(cross.KERNEL_HEADERS, "all"), KERNEL_HEADERS)]
+    program = {"type": "application", "bom-ref": "katydid", "name": binary.name, "version": release.version,
+               "licenses": [{"expression": "Apache-2.0"}],
+               "hashes": [{"alg": "SHA-256", "content": shell.digest_of(binary)}]}
+    tools = [{"type": "application", "name": name, "version": version} for name, version in cross.versions().items()]
+    return json.dumps({
+        "bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1,
+        "metadata": {"timestamp": release.time.strftime("%Y-%m-%dT%H:%M:%SZ"), "tools": {"components": tools},
+                     "component": program},
+        "components": components,
+        "dependencies": [{"ref": "katydid", "dependsOn": [component["bom-ref"] for component in components]}],
+    }, indent=2) + "\n"

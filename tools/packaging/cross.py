@@ -1,0 +1,124 @@
+# cross.py - one compiler for every processor: a sysroot with musl and the libraries, and our tree built against it.
+#
+# Of the building machine only clang, lld and protoc-c have a say in the result: no header, no library, no path,
+# no time. WORK/ARCHITECTURE/sysroot is kept until its inputs, its recipe or the compiler change.
+import collections
+import os
+import shutil
+from pathlib import Path
+
+import inputs
+import shell
+
+LLVM = Path("/usr/lib/llvm-19/bin")  # the version that Debian 12 and 13 both have
+Target = collections.namedtuple("Target", "name triple flags kernel libgcc qemu")
+TARGETS = {target.name: target for target in (
+    Target("amd64", "x86_64-linux-musl", "", "x86", "amd64", "x86_64"),
+    Target("arm64", "aarch64-linux-musl", "-mno-outline-atomics", "arm64", "arm64", "aarch64"),
+    # Raspberry Pi OS calls ARMv6 armhf, too. The calling convention is nobody's business outside a static binary;
+    # this one lets it have the libgcc of armel, which asks for no ARMv7.
+    Target("armhf", "armv6kz-linux-musleabi", "-mfpu=vfpv2 -mfloat-abi=softfp", "arm", "armel", "arm"),
+    Target("riscv64", "riscv64-linux-musl", "-march=rv64gc", "riscv", "riscv64", "riscv64"),
+    Target("s390x", "s390x-linux-musl", "", "s390", "s390x", "s390x"),  # big-endian, for tools/portability
+)}
+LIBRARIES = ("sqlite3", "libuv1", "libsodium", "protobuf-c", "libyaml", "jansson", "libzstd")
+LIBGCC, KERNEL_HEADERS = "libgcc-14-dev", "linux-libc-dev"
+THREAD_STACK_BYTES = 1 << 20  # musl gives a thread what the binary asks for, else 128 kB
+
+
+def emulator_of(target):
+    """The words before a program of that target, so that it runs here."""
+    if os.uname().machine == target.qemu:
+        return []
+    return [shutil.which(f"qemu-{target.qemu}-static") or f"qemu-{target.qemu}"]
+
+
+def versions():
+    """Of the programs that have a say."""
+    return {name: shell.run(program, "--version").splitlines()[0] for name, program in
+            (("clang", LLVM / "clang"), ("lld", LLVM / "ld.lld"), ("protoc-c", "protoc-c"))}
+
+
+def flags_of(work, target):
+    return (f"{target.flags} -fPIE -ffunction-sections -fdata-sections -fno-asynchronous-unwind-tables "
+            f"-fno-unwind-tables -Qunused-arguments -ffile-prefix-map={shell.ROOT}/= -ffile-prefix-map={work}/=")
+
+
+def add_kernel_and_libgcc(work, target, sysroot):
+    headers = inputs.get(work, KERNEL_HEADERS, "all") / "usr"
+    for source in (headers / "include/linux", headers / "include/asm-generic",
+                   headers / "lib/linux/uapi" / target.kernel / "asm"):
+        shutil.copytree(source, sysroot / "usr/include" / source.name)
+    (sysroot / "usr/lib").mkdir()
+    libgcc = inputs.get(work, LIBGCC, target.libgcc)
+    for name in ("libgcc.a", "libgcc_eh.a", "crtbeginS.o", "crtendS.o"):
+        shutil.copy(next(libgcc.glob(f"usr/lib/gcc/*/*/{name}")), sysroot / "usr/lib")
+
+
+def add_musl(work, target, sysroot):
+    folder = shell.empty(work / target.name / "musl")
+    shell.run(inputs.get(work, "musl") / "configure", f"--target={target.triple}", "--prefix=/usr", "--disable-shared",
+              "--disable-wrapper", cwd=folder, CC=f"{LLVM}/clang --target={target.triple}", AR=f"{LLVM}/llvm-ar",
+              RANLIB=f"{LLVM}/llvm-ranlib", CFLAGS=f"{flags_of(work, target)} -fstack-protector-strong")
+    shell.run("make", f"-j{shell.JOBS}", "install", f"DESTDIR={sysroot}", cwd=folder)
+    shutil.rmtree(folder)
+
+
+def amalgamate(source, folder):
+    """SQLite as one file, made its own way from the patched sources."""
+    shell.run("sh", source / "configure", "--disable-tcl", "--disable-readline", cwd=folder, CC=f"{LLVM}/clang", CFLAGS="-O0")
+    shell.run("make", "sqlite3.c", cwd=folder)
+
+
+def add_libraries(work, target, sysroot):
+    sources = {name: inputs.get(work, name) for name in (*LIBRARIES, "cmocka")}
+    shell.make_once(work / "inputs/amalgamation", inputs.find("sqlite3").digest,
+                    lambda folder: amalgamate(sources["sqlite3"], folder))
+    folder = shell.empty(work / target.name / "libraries")
+    shell.run("cmake", "-S", shell.HERE / "libraries", "-B", folder, *options_of(work, target), f"-DINPUTS={work}/inputs",
+              f"-DCMAKE_INSTALL_PREFIX={sysroot}/usr", "-DCMAKE_C_FLAGS_MINSIZEREL=-Os -fstack-protector-strong")
+    shell.run("ninja", f"-j{shell.JOBS}", "-C", folder, "install")
+    shutil.rmtree(folder)
+
+
+def options_of(work, target):
+    """For cmake."""
+    sysroot = work / target.name / "sysroot"
+    link = (f"-static-pie --ld-path={LLVM}/ld.lld -B{sysroot}/usr/lib -Wl,--build-id=sha1,--icf=safe "
+            f"-Wl,-z,stack-size={THREAD_STACK_BYTES}")
+    return ["-GNinja", *(f"-DCMAKE_{name}={value}" for name, value in dict(
+        BUILD_TYPE="MinSizeRel", SYSTEM_NAME="Linux", SYSTEM_PROCESSOR=target.qemu, SYSROOT=sysroot,
+        C_COMPILER=LLVM / "clang", C_COMPILER_TARGET=target.triple, AR=LLVM / "llvm-ar", RANLIB=LLVM / "llvm-ranlib",
+        STRIP=LLVM / "llvm-strip", C_FLAGS=f"{flags_of(work, target)} --gcc-toolchain={sysroot}", EXE_LINKER_FLAGS=link,
+        CROSSCOMPILING_EMULATOR=";".join(["env", *emulator_of(target)])).items())]
+
+
+def get_sysroot(work, target):
+    folder = work / target.name / "sysroot"
+
+    def make_musl(sysroot):
+        shell.say(f"{target.name}: musl")
+        add_kernel_and_libgcc(work, target, sysroot)
+        add_musl(work, target, sysroot)
+        shutil.rmtree(work / target.name / "katydid", ignore_errors=True)
+
+    def make_libraries(_):
+        shell.say(f"{target.name}: the libraries")
+        add_libraries(work, target, folder)
+        (work / target.name / "katydid/katydid").unlink(missing_ok=True)  # ninja does not see behind a -l
+
+    base = [inputs.find("musl"), inputs.find(KERNEL_HEADERS, "all"), inputs.find(LIBGCC, target.libgcc)]
+    shell.make_once(folder, repr([base, versions()["clang"], options_of(work, target)]), make_musl)
+    shell.make_once(folder / "libraries", repr([[inputs.find(name) for name in (*LIBRARIES, "cmocka")],
+                                                shell.digest_of(shell.HERE / "libraries/CMakeLists.txt")]), make_libraries)
+    return folder
+
+
+def build(work, target, *goals):
+    """Builds these goals of our tree; returns the build folder."""
+    sysroot, folder = get_sysroot(work, target), work / target.name / "katydid"
+    shell.say(f"{target.name}: {' '.join(goals) if len(goals) < 4 else f'{len(goals)} programs'}")
+    pkg_config = {"PKG_CONFIG_LIBDIR": f"{sysroot}/usr/lib/pkgconfig"}
+    shell.run("cmake", "-S", shell.ROOT, "-B", folder, *options_of(work, target), "-DCMAKE_INSTALL_PREFIX=/usr", **pkg_config)
+    shell.run("ninja", f"-j{shell.JOBS}", "-k0", "-C", folder, *goals, **pkg_config)
+    return folder

@@ -1,0 +1,122 @@
+# inputs.py - what goes into the static binaries and is not ours: packages of Debian, each by version and hash.
+#
+# inputs.txt names them. A source package is named by its .dsc, which has the hashes of its other files, and is
+# unpacked with Debian's patches applied. Nothing is unpacked before its hash holds, so the mirror need not be trusted.
+import collections
+import os
+import re
+import tempfile
+import urllib.request
+from pathlib import Path
+
+import shell
+
+SUITE = "trixie"
+ARCHIVE = "http://deb.debian.org/debian"
+MIRROR = os.environ.get("KATYDID_MIRROR", ARCHIVE)
+SNAPSHOT = "http://snapshot.debian.org/archive/debian"  # keeps what a point release has replaced
+KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
+LIST = shell.HERE / "inputs.txt"
+DOWNLOADS = shell.ROOT / "build" / "downloads"
+
+Input = collections.namedtuple("Input", "name architecture version seen digest path")
+
+
+def read():
+    return [Input(*line.split()) for line in LIST.read_text().splitlines() if line and not line.startswith("#")]
+
+
+def find(name, architecture="source"):
+    return next(item for item in read() if (item.name, item.architecture) == (name, architecture))
+
+
+def fetch(item, path, digest):
+    """The file at that path of the archive."""
+    file, reasons = DOWNLOADS / Path(path).name, []
+    if file.exists() and shell.digest_of(file) == digest:
+        return file
+    DOWNLOADS.mkdir(parents=True, exist_ok=True)
+    for address in (f"{MIRROR}/{path}", f"{SNAPSHOT}/{item.seen}/{path}"):
+        try:
+            with urllib.request.urlopen(address, timeout=120) as answer:
+                file.write_bytes(answer.read())
+        except OSError as error:
+            reasons.append(f"{address}: {error}")
+            continue
+        if shell.digest_of(file) == digest:
+            return file
+        file.unlink()
+        raise shell.Failure(f"{address} is not the file with the SHA-256 {digest}; try another KATYDID_MIRROR")
+    raise shell.Failure(f"{'; '.join(reasons)}; if Debian has replaced it, type: tools/package --update")
+
+
+def files_in(text):
+    """(hash, name) of the files that a .dsc, or its entry in the list of sources, names."""
+    block = re.search(r"^Checksums-Sha256: *\n((?: .*\n)+)", text, re.MULTILINE)[1]
+    return [(digest, name) for digest, _, name in map(str.split, block.splitlines())]
+
+
+def unpack(item, folder):
+    file = fetch(item, item.path, item.digest)
+    if item.architecture != "source":
+        shell.run("dpkg-deb", "-x", file, folder)
+        return
+    for digest, name in files_in(file.read_text()):
+        fetch(item, f"{Path(item.path).parent}/{name}", digest)
+    folder.rmdir()
+    shell.run("dpkg-source", "--no-check", "--no-copy", "-x", file, folder)  # the hashes were just checked
+
+
+def get(work, name, architecture="source"):
+    """The folder that holds the package, unpacked."""
+    item = find(name, architecture)
+    folder = work / "inputs" / (name if architecture == "source" else f"{name}-{architecture}")
+    return shell.make_once(folder, item.digest, lambda folder: unpack(item, folder))
+
+
+# ---- newer versions ----
+
+def field(text, name):
+    return re.search(rf"^{name}: (.*)", text, re.MULTILINE)[1]
+
+
+def newest(apt, item, seen):
+    if item.architecture == "source":
+        entries = shell.run("apt-cache", *apt, "showsrc", "--only-source", item.name)
+    else:
+        entries = shell.run("apt-cache", *apt, "show", f"{item.name}:{item.architecture}")
+    text = None
+    for entry in entries.strip().split("\n\n"):
+        if not text or os.spawnlp(os.P_WAIT, "dpkg", "dpkg", "--compare-versions", field(entry, "Version"), "gt",
+                                  field(text, "Version")) == 0:
+            text = entry + "\n"
+    if item.name.startswith("linux-image-") and "(meta-package)" in text:  # the real one has a version in its name
+        return newest(apt, item._replace(name=field(text, "Depends").split()[0]), seen)._replace(name=item.name)
+    if item.architecture == "source":
+        digest, name = next(file for file in files_in(text) if file[1].endswith(".dsc"))
+        path = f"{field(text, 'Directory')}/{name}"
+    else:
+        digest, path = field(text, "SHA256"), field(text, "Filename")
+    if digest == item.digest:
+        return item
+    print(f"{item.name} ({item.architecture}): {item.version} -> {field(text, 'Version')}")
+    return item._replace(version=field(text, "Version"), seen=seen, digest=digest, path=path)
+
+
+def update(seen):
+    """Writes the list anew from Debian's signed indexes, which an apt with folders of its own reads."""
+    items = read()
+    architectures = ",".join(sorted({item.architecture for item in items} - {"source", "all"}))
+    with tempfile.TemporaryDirectory() as folder:
+        os.chmod(folder, 0o755)
+        Path(folder, "sources.list").write_text("".join(
+            f"{kind} [signed-by={KEYRING}] {MIRROR} {SUITE} main\n" for kind in ("deb", "deb-src")))
+        Path(folder, "lists").mkdir()
+        apt = [f"-o{option}" for option in (
+            f"Dir::Etc::SourceList={folder}/sources.list", "Dir::Etc::SourceParts=/dev/null", f"Dir::Cache={folder}",
+            "Dir::Cache::pkgcache=pkgcache.bin", f"Dir::State::Lists={folder}/lists", "Dir::State::status=/dev/null",
+            f"APT::Architectures={architectures}", "Acquire::Languages=none", "Acquire::GzipIndexes=false")]
+        shell.run("apt-get", *apt, "update", "--error-on=any")
+        items = [newest(apt, item, seen) for item in items]
+    comments = [line for line in LIST.read_text().splitlines() if line.startswith("#")]
+    LIST.write_text("\n".join(comments + [" ".join(item) for item in items]) + "\n")

@@ -1,0 +1,71 @@
+# shell.py - runs other programs for tools/package and tools/portability: quiet unless they fail.
+import hashlib
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+HERE = ROOT / "tools" / "packaging"
+JOBS = os.environ.get("KATYDID_PARALLEL", str(os.cpu_count()))
+BEGUN = time.monotonic()
+
+
+class Failure(Exception):
+    """What went wrong, for a person."""
+
+
+def say(text):
+    print(f"== {text} ({time.monotonic() - BEGUN:.0f} s)", flush=True)
+
+
+def run(*words, cwd=None, **variables):
+    """What the command printed. `variables` are added to its environment."""
+    words = [str(word) for word in words]
+    answer = subprocess.run(words, cwd=cwd, env={**os.environ, **variables}, stdin=subprocess.DEVNULL, check=False,
+                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+    if answer.returncode:
+        lines = [line[:400] for line in answer.stdout.splitlines() if not line.startswith("[")]
+        raise Failure("\n".join([f"{shlex.join(words)[:400]}: exit {answer.returncode}", *lines[-40:]]))
+    return answer.stdout
+
+
+def install_packages(part):
+    """Those of that part of tools/packages, if any is missing."""
+    print(run(ROOT / "tools/install-packages", part), end="", flush=True)
+
+
+def digest_of(path):
+    return hashlib.sha256(Path(path).read_bytes()).hexdigest()
+
+
+def empty(folder):
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    return folder
+
+
+def make_once(folder, recipe, make):
+    """Calls make(folder), in an empty one, unless the folder was made whole from the same recipe: a text."""
+    stamp = folder / ".recipe"
+    if not stamp.exists() or stamp.read_text() != recipe:
+        make(empty(folder))
+        stamp.write_text(recipe)
+    return folder
+
+
+def main(function):
+    """Ends the program with what the function returns. Nothing of the caller's habits reaches what is built."""
+    os.umask(0o022)
+    os.environ.update(LC_ALL="C.UTF-8", TZ="UTC")
+    for name in ("CC", "CFLAGS", "CPPFLAGS", "LDFLAGS", "CPATH", "LIBRARY_PATH", "PKG_CONFIG_PATH", "MAKEFLAGS"):
+        os.environ.pop(name, None)
+    try:
+        sys.exit(function())
+    except Failure as failure:
+        sys.exit(f"tools/{Path(sys.argv[0]).name}: {failure}")
+    except KeyboardInterrupt:
+        sys.exit(130)
