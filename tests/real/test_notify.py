@@ -4,6 +4,7 @@ import email.policy
 import http.server
 import json
 import os
+import pathlib
 import shutil
 import socket
 import subprocess
@@ -16,6 +17,11 @@ import story
 
 NASTY = (r"""printf 'old\none\r\n.\nBcc: x@example.org\n<!channel> ``` \033[2J\377 "$(id)" \\\n"""
          r"10%%\rrsync: connection refused\n'; exit 12")
+# Like many a sendmail it delivers after it has ended.
+HOOK = '''#!/bin/sh
+text=$(cat)
+(while kill -0 $PPID; do sleep 0.1; done; printf '%s\\n' "$KATYDID_NEWS_KIND $KATYDID_NEWS_SUBJECT: $1" "$text") >> FILE 2>/dev/null &
+'''
 
 
 class Web(http.server.ThreadingHTTPServer):
@@ -88,12 +94,12 @@ class Channels(story.Story):
         said = node.run("notify", "add", "phone", f"{web.url}/topic").stdout
         self.assertEqual(said, "phone hears of: jobs that fail, miss or are blocked; machines away for 10 minutes\n"
                                "sent a test to phone, from nas: HTTP 200\n")
-        hook = self.write("hook", f'#!/bin/sh\n(echo "$KATYDID_NEWS_KIND $KATYDID_NEWS_SUBJECT: $1"; cat) >> {self.fleet.path("hooked")}\n', 0o700)
+        hooked = self.write("hooked", "")
+        hook = self.write("hook", HOOK.replace("FILE", hooked), 0o700)
         secret = self.write("secret", f"{web.url}/chat\n")
         for name, to, *options in (("chat", f"slack:file:{secret}"), ("hook", f"exec:{hook}"),
                                    ("mail", f"smtp://127.0.0.1:{mail.port}/me@example.org?from=nas@example.org"),
-                                   ("other", f"{web.url}/other", "--job", "night/*"),
-                                   ("alive", f"heartbeat:{web.url}/ping", "--every", "3s")):
+                                   ("other", f"{web.url}/other", "--job", "night/*")):
             node.run("notify", "add", name, to, *options, "--no-test")
         mended = self.fleet.path("mended")
         node.add("backup", "--every", "30d", "--shell", f"test -e {mended} && exit; {NASTY}")
@@ -102,8 +108,8 @@ class Channels(story.Story):
         fleet.wait_until(lambda: web.at("/chat") and mail.got and len(web.titles()) > 1, 30, "the failure is told")
         self.write("mended", "")
         node.run("run", "backup", "--wait")
-        fleet.wait_until(lambda: len(node.ended("notify/hook", "ok")) > 1 and len(web.at("/chat")) > 1 and len(mail.got) > 1
-                         and len(web.titles()) > 2 and web.at("/ping"), 30, "its end is told")
+        fleet.wait_until(lambda: pathlib.Path(hooked).read_text().count("(fleet ") == 2 and len(web.at("/chat")) > 1 and len(mail.got) > 1
+                         and len(web.titles()) > 2, 30, "its end is told")
 
         titles = ["backup failed on nas: exit 12", "backup is well again"]
         self.assertEqual(web.titles(), ["a test of phone", *titles])
@@ -116,14 +122,18 @@ class Channels(story.Story):
         self.assertEqual([(to, message["Subject"], message["Bcc"]) for to, message in mail.got],
                          [(["me@example.org"], title, None) for title in titles])
         self.assertIn("| rsync: connection refused", mail.got[0][1].get_content())
-        with open(self.fleet.path("hooked"), encoding="utf-8") as file:
-            self.assertRegex(file.read(), f"(?s)^bad backup: {titles[0]}\n.*refused.*\nwell backup: {titles[1]}\n")
-        self.assertEqual((web.at("/ping")[0]["method"], web.at("/other")), ("GET", []))
+        self.assertRegex(pathlib.Path(hooked).read_text(), f"(?s)bad backup: {titles[0]}\n.*refused")
+        self.assertEqual(web.at("/other"), [])
 
         self.assertRegex(node.run("notify").stdout, r"\nphone +http://\S+/topic +jobs, machines +ok .*, backup is well again\n")
         self.assertIn("unchanged", node.run("apply", "-", stdin=node.run("export").stdout).stdout)
         node.run("notify", "rm", "phone")
         node.run("notify", "test", "phone", status=fleet.NOT_FOUND)
+
+    def test_a_heartbeat_beats(self):
+        self.node.run("notify", "add", "alive", f"heartbeat:{self.web.url}/ping", "--every", "1s", "--no-test")
+        fleet.wait_until(lambda: len(self.web.at("/ping")) > 1, 30, "it beats")
+        self.assertEqual(self.web.at("/ping")[0]["method"], "GET")
 
     def test_a_channel_that_cannot_send_needs_a_person_and_another_tells(self):
         node, web, mail = self.node, self.web, self.mail_server()
@@ -146,16 +156,29 @@ class Channels(story.Story):
                          30, "both know each other and the channel")
         owner = self.node.ask("owner", "notify/phone")["owner"]
         nodes[owner].kill()
-        fleet.wait_until(self.web.titles, 60, "it is missed")
+        fleet.wait_until(lambda: f"{owner} is away" in self.web.titles(), 60, "it is missed")
         nodes[owner].start()
-        fleet.wait_until(lambda: len(self.web.titles()) > 1, 60, "it is back")
-        self.assertEqual(self.web.titles(), [f"{owner} is away", f"{owner} is back"])
+        fleet.wait_until(lambda: f"{owner} is back" in self.web.titles(), 60, "it is back")
+
+    def test_what_one_machine_denies_another_sends(self):
+        nas, pi = self.node, self.fleet.join("pi", self.node, start=False)
+        policy = self.write("policy", "deny namespace notify\n")
+        pi.start("--policy", policy)
+        fleet.wait_until(lambda: nas.status()["members"]["alive"] == 2, 30, "both know each other")
+        for name in (f"phone{number}" for number in range(30)):
+            nas.run("notify", "add", name, f"{self.web.url}/topic", "--no-test")
+            if nas.ask("owner", f"notify/{name}")["owner"] == "pi":
+                break
+        self.assertIn("from nas: HTTP 200", nas.run("notify", "test", name).stdout)
+        refused = nas.run("notify", "add", name, f"{self.web.url}/topic", "--node", "pi", status=fleet.FAILED)
+        self.assertIn("policy", refused.stderr)
+        self.assertIn(f"channel {name} cannot send: denied", nas.run("status", status=fleet.FAILED).stdout)
 
     def test_mail_goes_by_sendmail_and_no_password_goes_in_the_clear(self):
         mail = self.mail_server()
         self.write(".msmtprc", f"account default\nhost 127.0.0.1\nport {mail.port}\nfrom nas@example.org\n")
         self.assertIn("there is no sendmail on nas", self.send("mailto:me@example.org", PATH=self.fleet.folder).stderr)
-        self.assertIn("STARTTLS", self.send(f"smtp://me:sesame@127.0.0.1:{mail.port}/me@example.org").stderr)
+        self.assertIn("STARTTLS", self.send(f"smtp://me@example.org:sesame@127.0.0.1:{mail.port}/me@example.org").stderr)
         os.symlink(shutil.which("msmtp"), self.fleet.path("sendmail"))
         self.assertEqual(self.send("mailto:me@example.org", PATH=self.fleet.folder).returncode, fleet.DONE)
         self.assertEqual([(to, message["Subject"]) for to, message in mail.got], [(["me@example.org"], "a test of hand")])

@@ -281,6 +281,26 @@ static void a_job_that_fails_on_each_machine_is_one_subject(void **state)
     story_end(sim);
 }
 
+static void who_comes_back_does_not_tell_what_was_mended_meanwhile(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(12, 2, "2026-09-22 10:00:20");
+    run_backup(sim->nodes[0], true);
+    sim_run(sim, SECONDS(10));
+    struct sim_node *laptop = story_owner(sim, "backup"), *other = story_other(sim, laptop);
+    sim_node_sleep(laptop);
+    sim_run(sim, MINUTES(1));
+    run_backup(other, false);
+    sim_run(sim, MINUTES(20));
+    story_define(other, &PHONE);
+    sim_run(sim, SECONDS(5));
+    sim_node_wake(laptop);
+    sim_run(sim, MINUTES(3));
+    assert_ptr_equal(story_owner(sim, "backup"), laptop);
+    assert_string_equal(heard(sim, "backup"), "");
+    story_end(sim);
+}
+
 // More than may be under way, and more machines than keep a job's records.
 static void a_new_channel_is_told_of_all_that_is_wrong(void **state)
 {
@@ -315,6 +335,7 @@ int main(void)
         cmocka_unit_test(each_side_of_a_cut_tells_of_the_other_and_repeats_nothing),
         cmocka_unit_test(who_was_cut_off_from_everything_raises_no_alarm_afterwards),
         cmocka_unit_test(a_job_that_fails_on_each_machine_is_one_subject),
+        cmocka_unit_test(who_comes_back_does_not_tell_what_was_mended_meanwhile),
         cmocka_unit_test(a_new_channel_is_told_of_all_that_is_wrong),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -87,6 +87,11 @@ static void set_command(const struct destination *destination, const char *to, s
     set_text(arena, map, "shell", command);
     set_text(arena, map, "stdin", to);
     free(command);
+    if (destination->kind != DESTINATION_SENDMAIL && destination->kind != DESTINATION_EXEC &&
+        destination->kind != DESTINATION_FILE)
+        return;
+    set_text(arena, map, "privileges", "gain"); // sendmail is set-user-id,
+    set_text(arena, map, "background", "keep"); // and may deliver after it has ended
 }
 
 // Only root and the owner of its directory may ask an agent.

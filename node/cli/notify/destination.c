@@ -39,22 +39,35 @@ static const char *read_path(const char *text, struct destination *destination)
 static const char *read_url(const char *text, struct destination *destination)
 {
     const char *host = behind(text, "https://") ? behind(text, "https://") : behind(text, "http://");
-    destination->is_in_file = behind(text, "file:") != NULL;
-    if (destination->is_in_file)
-        return read_path(behind(text, "file:"), destination);
+    const char *path = behind(text, "file:");
+    destination->is_in_file = path != NULL;
+    if (path)
+        return read_path(path, destination);
     snprintf(destination->place, sizeof destination->place, "%s", text);
     destination->has_password = find_login_end(text) != NULL;
     return host && strcspn(host, "/?#") ? NULL : "a URL belongs there, like https://example.org/path";
 }
 
+// A login is mostly a mail address, and its @ would be taken for the one in front of the host.
+static bool set_server(struct destination *destination, const char *text, size_t size)
+{
+    const char *login_end = find_login_end(text);
+    char *out = destination->place;
+    for (const char *c = text; c < text + size; c++) {
+        if (out + sizeof "%40" > destination->place + sizeof destination->place)
+            return false;
+        out += *c == '@' && c != login_end ? sprintf(out, "%%40") : sprintf(out, "%c", *c);
+    }
+    destination->has_password = login_end != NULL;
+    return true;
+}
+
 static const char *read_smtp(const char *text, struct destination *destination)
 {
     const char *host = strstr(text, "://") + 3, *to = strchr(host, '/');
-    if (!to || to == host)
+    if (!to || to == host || !set_server(destination, text, (size_t)(to - text)))
         return "a server and to whom belong there, like smtp://mail.example.org:587/me@example.org";
     const char *rest = to + strcspn(to, "?"), *from = behind(rest, "?from=");
-    snprintf(destination->place, sizeof destination->place, "%.*s", (int)(to - text), text);
-    destination->has_password = find_login_end(text) != NULL;
     const char *fault = read_mailbox(to + 1, (size_t)(rest - to - 1), destination->to);
     if (fault || !*rest)
         return fault;

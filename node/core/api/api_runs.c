@@ -7,12 +7,14 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time.h"
 #include "node/core/ledger/history.h"
+#include "node/core/ledger/retry.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/run/runs.h"
 #include "node/core/schedule/ending.h"
 #include "node/core/self/self.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum {
     ANSWER_RUNS_LIMIT_DEFAULT = 20,
@@ -341,6 +343,7 @@ void api_wait(struct api *api, uint64_t client, const struct control_request *re
 
 enum {
     ANSWER_WAIT_POLL_MS = 500,
+    ANSWER_WAIT_CLAIM_MS = 5000,
     ANSWER_WAIT_LONGEST_MS = 15000, // after the order's time nobody starts it; the word of that comes sooner
 };
 
@@ -349,6 +352,15 @@ static bool is_given_up(const struct api *api, const struct answer *answer, cons
 {
     const struct table_order *row = table_find_order(&api->self->table, &(struct record_id){answer->cause});
     return !due && row && api->self->wall_ms - row->order.not_after_ms > ANSWER_WAIT_LONGEST_MS;
+}
+
+// An attempt that ended on another node may be heard of here before its owner has claimed the next.
+static bool is_to_be_claimed(const struct api *api, const struct definition *definition,
+                             const struct history_due *due)
+{
+    const struct history_run *last = due->run_count ? &due->runs[due->run_count - 1] : NULL;
+    return definition && last && retry_is_wanted(definition, last->attempt, last->status) &&
+           llabs(api->self->wall_ms - last->ended_ms) < ANSWER_WAIT_CLAIM_MS;
 }
 
 // A failure may be tried again. The next attempt of a rollout that stopped waits for a person, and so is not
@@ -362,7 +374,8 @@ static bool is_settled(struct api *api, const struct history_due *due)
         return false;
     if (due->part_count)
         return !goes_on(due, history_deciding_run(due));
-    return status == LEDGER_OK || due->verdict != LEDGER_OPEN || !history_has_open_attempt(due);
+    return status == LEDGER_OK || due->verdict != LEDGER_OPEN ||
+           !(history_has_open_attempt(due) || is_to_be_claimed(api, definition, due));
 }
 
 // Answers when the order's run is settled; keeps waiting otherwise.

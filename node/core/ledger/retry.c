@@ -4,6 +4,8 @@
 #include "node/core/ledger/occurrence.h"
 #include "proto/definition.h"
 
+#include <string.h>
+
 #define DAY_MS (24 * 3600 * 1000LL)
 
 enum { RETRY_RERUN_COUNT_MAX = 2 }; // attempts after a loss, beside the retries the definition asks for
@@ -17,7 +19,11 @@ bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum
 {
     if (status == LEDGER_LOST)
         return definition->on_lost == DEFINITION_ON_LOST_RERUN && attempt < retry_attempts_max(definition);
-    return (status == LEDGER_FAILED || status == LEDGER_TIMEOUT) && attempt < 1 + definition->retry_times;
+    // What one machine's runner denies a channel, another's may allow; and news has to get out.
+    bool is_passed_on = status == LEDGER_DENIED && definition->retry_on == DEFINITION_RETRY_ON_OTHER &&
+                        strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
+    return (status == LEDGER_FAILED || status == LEDGER_TIMEOUT || is_passed_on) &&
+           attempt < 1 + definition->retry_times;
 }
 
 // Of several claims of one attempt the last one counts: those before it were given up without a start.

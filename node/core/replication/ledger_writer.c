@@ -63,9 +63,10 @@ void ledger_writer_note_result(struct job *job, const struct ledger_result *resu
     bool tells_length = result->status == LEDGER_OK && !jobs_is_whole(job, &result->occurrence.target);
     if (job->streak && !is_part)
         streak_result(job->streak, result);
+    int64_t at_ms = result->status == LEDGER_DENIED ? result->ended_ms : result->started_ms;
     if (!is_part)
         jobs_note_last(&job->last, result->status,
-                       result->occurrence.due_ms ? result->occurrence.due_ms : result->started_ms);
+                       result->occurrence.due_ms ? result->occurrence.due_ms : at_ms);
     for (uint32_t i = 0; tells_length && i < result->count; i++) {
         int64_t ended_ms = ledger_result_ended_ms(result, i);
         int64_t took_ms =

@@ -183,10 +183,10 @@ void bulletin_keep_job(struct schedule *schedule, struct job *job)
     struct jobs_health *own = &job->health;
     if (own->wait_s)
         own->wait_s--;
-    if (!health->channel_count || !sees_to(job)) {
-        own->is_unsaid = own->bad_ms != 0; // for when it comes here
+    if (!sees_to(job))
+        health_stand_by(schedule->causes, job);
+    if (!health->channel_count || !sees_to(job))
         return;
-    }
     read_disk(schedule, job);
     note_blocked(schedule, job);
     bool is_news = own->bad_ms > own->good_ms || own->bad_ms > schedule->self->wall_ms - NEWS_FRESH_MS;
