@@ -1,4 +1,5 @@
 // `import`: a job file on stdout from the crontabs of a machine, and on stderr what was not carried over.
+// For what is no crontab it finds out the machine and leaves the rest to import_others.h.
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -14,6 +15,7 @@
 #include "node/cli/agent/trust.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/import_old.h"
+#include "node/cli/commands/import_others.h"
 #include "node/cli/job/crontab_place.h"
 #include "node/cli/job/job_defaults.h"
 #include "node/cli/job/run_parts.h"
@@ -313,19 +315,17 @@ static int find_dialect(struct task *task)
 }
 
 // A daemon of the system knows nothing of the $TZ of who types; one in a container shares it.
-static int find_zone(struct task *task)
+static int find_zone(struct task *task, bool is_of_system)
 {
     const char *typed = command_line_find(task->line, "zone"), *variable = getenv("TZ");
     char why[ZONE_FILE_WHY_ROOM];
     if (typed && !zone_file_open_typed(typed, &task->zone, why))
         return print_usage("--zone %s: %s", typed, why);
-    if (!typed && !zone_file_find_own(task->source.dialect->path ? NULL : variable, &task->zone, why) &&
-        !task->switches)
+    if (!typed && !zone_file_find_own(is_of_system ? NULL : variable, &task->zone, why) && !task->switches)
         return print_failure("%s; say with --zone by which time the lines go", why);
     if (task->source.is_anywhere && strcmp(task->zone.name, "local") == 0 && !task->switches)
         return print_failure("the time zone of this machine has no name; for other nodes say it with --zone");
-    if (!typed && variable && *variable && task->source.dialect->path &&
-        strcmp(variable, task->zone.name) != 0)
+    if (!typed && variable && *variable && is_of_system && strcmp(variable, task->zone.name) != 0)
         crontab_import_note(
             &task->import,
             "cron goes by the time zone of the machine, %s, and not by your TZ; --zone says otherwise",
@@ -367,7 +367,7 @@ static int prepare(struct task *task)
     if (status == COMMAND_DONE)
         status = find_machine(task);
     if (status == COMMAND_DONE)
-        status = find_zone(task);
+        status = find_zone(task, task->source.dialect->path != NULL);
     if (status == COMMAND_DONE)
         task->source.session =
             crontab_job_read_session(task->source.dialect, task->source.is_here, &task->import.arena);
@@ -390,9 +390,30 @@ static int import_crontabs(const struct command_line *line)
     return status;
 }
 
+static int import_other_kind(const struct command_line *line)
+{
+    struct task task = {line, .source.is_anywhere = command_line_has(line, "anywhere"), .source.zone = "UTC"};
+    // A cluster goes by UTC, whatever this machine does.
+    bool has_zone =
+        strcmp(command_line_argument(line, 0), "kubernetes") != 0 || command_line_has(line, "zone");
+    int status = check_options(line);
+    if (status == COMMAND_DONE)
+        status = find_machine(&task);
+    if (status == COMMAND_DONE && has_zone)
+        status = find_zone(&task, true);
+    if (status == COMMAND_DONE)
+        status = import_others(line, (struct carried_machine){task.machine,
+                                                              task.source.is_anywhere ? NULL : task.machine,
+                                                              task.source.zone, task.source.is_here});
+    crontab_import_deinit(&task.import);
+    return status;
+}
+
 int commands_import(const struct command_line *line)
 {
     if (strcmp(command_line_argument(line, 0), "crontab") != 0)
-        return print_usage("import knows crontabs only: `katydid import crontab FILE`");
+        return import_other_kind(line);
+    if (command_line_has(line, "direct"))
+        return print_usage("--direct goes with `import systemd`");
     return import_crontabs(line);
 }

@@ -11,6 +11,7 @@
 #include "node/cli/job/crontab_name.h"
 #include "node/cli/job/job_yaml.h"
 #include "node/cli/job/run_parts.h"
+#include "node/cli/job/yaml_writer.h"
 #include "node/cli/output/print.h"
 #include "node/core/calendar/trigger_error.h"
 #include "proto/name.h"
@@ -43,16 +44,8 @@ void crontab_import_deinit(struct crontab_import *import)
 // What YAML could not hold in a comment, or would take for the end of its line, becomes a question mark.
 static void add_comment(struct buffer *out, const char *text)
 {
-    bool is_text = name_is_text(bytes_of_text(text), SIZE_MAX);
     buffer_add_text(out, *text == '#' ? "  " : "  # ");
-    for (const uint8_t *c = (const uint8_t *)text; *c;) {
-        size_t size = is_text ? name_character_size(bytes_of(c, strnlen((const char *)c, 4))) : 1;
-        bool is_odd = size == 1 ? (*c < 0x20 && *c != '\t') || *c >= 0x7f
-                                : *c == 0xef || (*c == 0xc2 && c[1] < 0xa0) ||
-                                      (*c == 0xe2 && c[1] == 0x80 && (c[2] == 0xa8 || c[2] == 0xa9));
-        buffer_add(out, is_odd ? (const void *)"?" : c, is_odd ? 1 : size);
-        c += size;
-    }
+    yaml_writer_comment(out, text);
     buffer_add_text(out, "\n");
 }
 

@@ -329,7 +329,7 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
     job_plain_print(out, definition, JOB_PLAIN_FIRST);
     add_schedule(out, definition);
     add_arguments(out, definition);
-    yaml_writer_text(out, "shell", definition->shell);
+    yaml_writer_lines(out, "shell", definition->shell);
     job_plain_print(out, definition, JOB_PLAIN_WHO);
     add_pairs(out, definition);
     add_input(out, definition);

@@ -69,6 +69,18 @@ void yaml_writer_value(struct buffer *out, const char *text)
     buffer_add_text(out, "\"");
 }
 
+void yaml_writer_comment(struct buffer *out, const char *text)
+{
+    for (struct bytes rest = bytes_of_text(text); rest.size;) {
+        uint32_t c = 0;
+        size_t size = terminal_decode(rest, &c);
+        bool is_fine = size && (!needs_escape(c) || c == '"' || c == '\\' || c == '\t');
+        buffer_add(out, is_fine ? (const void *)rest.data : "?", is_fine ? size : 1);
+        size += !size;
+        rest = bytes_of(rest.data + size, rest.size - size);
+    }
+}
+
 void yaml_writer_values(struct buffer *out, const char *const *texts, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -90,6 +102,35 @@ void yaml_writer_text(struct buffer *out, const char *key, const char *text)
     yaml_writer_key(out, key);
     yaml_writer_value(out, text);
     buffer_add_text(out, "\n");
+}
+
+// Whole lines of printable ASCII, none of which could be taken for indentation or a comment.
+static bool is_block(const char *text)
+{
+    size_t count = 0;
+    for (const char *c = text; *c; c++) {
+        bool is_first = c == text || c[-1] == '\n';
+        if ((*c != '\n' && (*c < ' ' || *c > '~')) || (is_first && strchr(" #\n", *c)) ||
+            (!c[1] && *c != '\n'))
+            return false;
+        count += is_first;
+    }
+    return count > 1;
+}
+
+void yaml_writer_lines(struct buffer *out, const char *key, const char *text)
+{
+    if (!text || !is_block(text)) {
+        yaml_writer_text(out, key, text);
+        return;
+    }
+    yaml_writer_key(out, key);
+    buffer_add_text(out, "|\n");
+    for (size_t size; *text; text += size) {
+        size = strcspn(text, "\n") + 1;
+        buffer_add_text(out, INDENT "  ");
+        buffer_add(out, text, size);
+    }
 }
 
 void yaml_writer_duration(struct buffer *out, const char *key, uint64_t ms)

@@ -9,12 +9,15 @@
 // One text, quoted where YAML or a reader could take it for something else.
 void yaml_writer_value(struct buffer *out, const char *text);
 void yaml_writer_values(struct buffer *out, const char *const *texts, size_t count); // "[a, b]"; count >= 1
+void yaml_writer_comment(struct buffer *out, const char *text); // what a comment cannot hold becomes ?
 void yaml_writer_instant(struct buffer *out, int64_t at_ms);
 void yaml_writer_labels(struct buffer *out, const struct labels *labels); // "{a: b}"
 
 // A key of a job, indented, and its value to the end of the line.
 void yaml_writer_key(struct buffer *out, const char *key); // the value is the caller's to add
 void yaml_writer_text(struct buffer *out, const char *key, const char *text);
+void yaml_writer_lines(struct buffer *out, const char *key,
+                       const char *text); // as a block, if it has several
 void yaml_writer_duration(struct buffer *out, const char *key, uint64_t ms);
 void yaml_writer_number(struct buffer *out, const char *key, uint64_t number);
 

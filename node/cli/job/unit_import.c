@@ -1,0 +1,225 @@
+#include "node/cli/job/unit_import.h"
+
+#include <errno.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/cli/job/unit_service.h"
+#include "node/cli/job/unit_timer.h"
+#include "node/cli/job/wording.h"
+
+struct timer {
+    const char *name;
+    const char *link;   // by which it is enabled; NULL: it is not
+    bool is_by_package; // such a link lies where `systemctl disable` does not look
+    bool is_chosen;
+};
+
+struct search {
+    struct carried *carried;
+    struct unit_file_manager manager;
+    bool may_delegate;
+    struct timer *timers; // owned
+    size_t count, capacity;
+    struct buffer to_disable, to_mask; // names
+};
+
+// ---- which timers ----
+
+static struct timer *get_timer(struct search *search, const char *name)
+{
+    for (size_t i = 0; i < search->count; i++)
+        if (strcmp(search->timers[i].name, name) == 0)
+            return &search->timers[i];
+    struct timer *timer = APPEND(search->timers, search->count, search->capacity);
+    *timer = (struct timer){.name = name};
+    return timer;
+}
+
+static void note_link(void *context, const char *path)
+{
+    struct search *search = context;
+    struct timer *timer = get_timer(search, strrchr(path, '/') + 1);
+    timer->link = path;
+    timer->is_by_package |= wording_begins(path, "/usr/") || wording_begins(path, "/lib/") ||
+                            wording_begins(path, "/run/") ||
+                            (search->manager.user && wording_begins(path, "/etc/"));
+}
+
+static void choose_file(void *context, const char *path)
+{
+    get_timer(context, strrchr(path, '/') + 1)->is_chosen = true;
+}
+
+// Files are looked for beside each other first.
+static const char *choose_path(struct search *search, const char *what)
+{
+    struct arena *arena = search->manager.arena;
+    struct stat status;
+    if (stat(what, &status) != 0)
+        return wording_format(arena, "%s: %s", what, strerror(errno));
+    if (!S_ISDIR(status.st_mode) && !wording_ends(what, ".timer"))
+        return wording_format(
+            arena, "%s is no timer: name the file that ends in .timer, and its service is found beside it",
+            what);
+    const char *path =
+        strchr(what, '/') || S_ISDIR(status.st_mode) ? what : wording_format(arena, "./%s", what);
+    const char *folder = S_ISDIR(status.st_mode)
+                             ? path
+                             : wording_format(arena, "%.*s", (int)(strrchr(path, '/') - path), path);
+    const struct unit_file_manager alone = {.arena = arena, .folders = {folder}, .folder_count = 1};
+    if (S_ISDIR(status.st_mode))
+        unit_file_each(&alone, "*.timer", choose_file, search);
+    else
+        choose_file(search, path);
+    unit_file_set_folders(&search->manager, folder);
+    search->may_delegate = false;
+    return NULL;
+}
+
+static const char *choose(struct search *search, const char *what)
+{
+    struct unit_file unit;
+    unit_file_each(&search->manager, "*.wants/*.timer", note_link, search);
+    unit_file_each(&search->manager, "*.requires/*.timer", note_link, search);
+    for (size_t i = 0; !what && i < search->count; i++) {
+        const char *why = unit_file_load(&search->manager, search->timers[i].name, &unit);
+        search->timers[i].is_chosen = !why || !wording_ends(why, " is masked");
+    }
+    if (!what)
+        return NULL;
+    if (strchr(what, '/') || wording_is_among(what, ". ..") ||
+        (wording_ends(what, ".timer") && access(what, F_OK) == 0))
+        return choose_path(search, what);
+    const char *name =
+        wording_ends(what, ".timer") ? what : wording_format(search->manager.arena, "%s.timer", what);
+    get_timer(search, name)->is_chosen = true;
+    return unit_file_load(&search->manager, name, &unit);
+}
+
+// ---- one timer ----
+
+static void lose_link(void *context, const char *path)
+{
+    carried_lose(context, "it starts %s along", strrchr(path, '/') + 1);
+}
+
+static const char *set_service(const struct search *search, struct carried_job *job, const char *name)
+{
+    struct unit_file service;
+    const char *why = unit_file_load(&search->manager, name, &service);
+    if (why)
+        return why;
+    if (unit_file_is_on(&service, "RemainAfterExit"))
+        return "with RemainAfterExit= the timer started it only once; a job would do so each time";
+    const struct carried_job before = *job;
+    why = unit_service_translate(job, &service);
+    unit_file_each(&search->manager, wording_format(job->arena, "%s.wants/*", name), lose_link, job);
+    unit_file_each(&search->manager, wording_format(job->arena, "%s.requires/*", name), lose_link, job);
+    if (!search->may_delegate || (!why && job->lost_count == before.lost_count))
+        return why;
+    const char *reason = why ? why : job->last_lost;
+    *job = before;
+    carried_remark(job, "systemd goes on running %s, for what a job cannot do (--direct: without it): %s",
+                   name, reason);
+    why = unit_file_load(&search->manager, name, &service);
+    if (!why)
+        unit_service_delegate(job, &service);
+    return why;
+}
+
+static void tell_enabling(struct carried_job *job, const struct search *search, const struct timer *timer)
+{
+    if (!timer->link && job->machine->is_here)
+        carried_remark(job, "the timer is not enabled on this machine: the job runs what did not run here");
+    else if (timer->link && !strstr(timer->link, ".target."))
+        carried_remark(job, "the timer ran only once another unit had started (%s); the job always does",
+                       timer->link);
+    if (search->manager.user)
+        carried_remark(job,
+                       "it runs also while %s is not logged in, and has no session: no D-Bus, no display",
+                       search->manager.user);
+}
+
+static const char *make_job(const struct search *search, const struct timer *timer, const char *stem,
+                            struct carried_job *job)
+{
+    struct unit_file unit;
+    if (wording_ends(stem, "@"))
+        return "it is a template; name one of its instances, like NAME@INSTANCE.timer";
+    const char *why = unit_file_load(&search->manager, timer->name, &unit);
+    if (why)
+        return why;
+    job->source =
+        strchr(stem, '@') ? wording_format(job->arena, "%s (%s)", timer->name, unit.path) : unit.path;
+    job->definition.note = unit_file_expand(&unit, unit_file_value(&unit, "Description", ""));
+    const char *service = unit_file_expand(&unit, unit_file_value(&unit, "Unit", "%N.service"));
+    tell_enabling(job, search, timer);
+    unit_timer_set(job, &unit);
+    unit_service_lose_rest(job, &unit);
+    if (!job->definition.trigger_count)
+        return "it has no time that a job can have";
+    return service ? set_service(search, job, service)
+                   : "Unit= has a specifier that only systemd can fill in";
+}
+
+static void take_timer(struct search *search, const struct timer *timer)
+{
+    struct arena *arena = search->manager.arena;
+    const char *stem = wording_trim(arena, timer->name, strlen(timer->name) - strlen(".timer"));
+    struct carried_job job = carried_begin(search->carried, timer->name);
+    bool is_elsewhere = job.machine->node && !job.machine->is_here; // what is enabled there is not known
+    const char *user = search->manager.user;
+    const char *hint = wording_format(arena, "%s%stimer.%s", user ? user : "", user ? "." : "", stem);
+    if (carried_end(search->carried, &job, hint, make_job(search, timer, stem, &job)) &&
+        (timer->link || is_elsewhere))
+        buffer_add_text(timer->is_by_package ? &search->to_mask : &search->to_disable,
+                        wording_format(arena, " %s", wording_quote(arena, timer->name)));
+}
+
+// ---- all of them ----
+
+static void tell_off(struct search *search, const char *verb, const char *undo, struct buffer *names)
+{
+    const char *list = wording_of(search->manager.arena, names),
+               *whose = search->manager.user ? " --user" : "";
+    if (*list)
+        carried_advise(
+            search->carried,
+            "after apply, switch the old timers off or they run twice (undo: %s): systemctl%s %s --now%s",
+            undo, whose, verb, list);
+}
+
+static int compare_timers(const void *a, const void *b)
+{
+    return strcmp(((const struct timer *)a)->name, ((const struct timer *)b)->name);
+}
+
+const char *unit_import_timers(struct carried *carried, const struct unit_import *import, const char *what)
+{
+    const struct passwd *entry = import->user ? getpwnam(import->user) : NULL;
+    struct search search = {.carried = carried,
+                            .manager = {.arena = &carried->arena, .user = import->user},
+                            .may_delegate = carried->machine.is_here && !import->user && !import->is_direct};
+    if (import->user && !entry)
+        return wording_format(&carried->arena, "there is no user %s on this machine", import->user);
+    search.manager.home = entry ? wording_format(&carried->arena, "%s", entry->pw_dir) : NULL;
+    unit_file_set_folders(&search.manager, NULL);
+    const char *why = choose(&search, what);
+    if (search.count)
+        qsort(search.timers, search.count, sizeof *search.timers, compare_timers);
+    for (size_t i = 0; i < search.count && !why; i++)
+        if (search.timers[i].is_chosen)
+            take_timer(&search, &search.timers[i]);
+    if (carried->job_count)
+        carried_advise(
+            carried, "unlike systemd, a job has the same random delay each time, skips a due time that comes "
+                     "while it runs, and with * for the hour goes on in the hour that the clock repeats");
+    tell_off(&search, "disable", "enable --now", &search.to_disable);
+    tell_off(&search, "mask", "unmask, then start", &search.to_mask);
+    free(search.timers);
+    return why;
+}

@@ -1,0 +1,28 @@
+// wording.h - texts for those who read the files of other schedulers and word jobs of them.
+//
+// What is returned lives in the arena, which must have no ceiling: a person's own files bound it.
+#ifndef NODE_CLI_JOB_WORDING_H
+#define NODE_CLI_JOB_WORDING_H
+
+#include "proto/arena.h"
+
+const char *wording_format(struct arena *arena, const char *format, ...) PRINTF_LIKE(2, 3);
+// The first `size` bytes without the spaces around them.
+const char *wording_trim(struct arena *arena, const char *text, size_t size);
+// What the buffer holds; it is given back.
+const char *wording_of(struct arena *arena, struct buffer *buffer);
+// As one word for /bin/sh, in quotes where it needs them.
+const char *wording_quote(struct arena *arena, const char *word);
+
+// A whole text file; "-" is stdin. NULL, or why not.
+const char *wording_read_file(struct arena *arena, const char *path, const char **ret_text);
+// The next line without its end, LF or CRLF; *text moves behind it.
+const char *wording_take_line(struct arena *arena, const char **text);
+
+bool wording_begins(const char *text, const char *beginning);
+bool wording_ends(const char *text, const char *ending);
+bool wording_is_among(const char *word, const char *words); // `words` are cut by single blanks
+// Digits and nothing else, at most `most`.
+bool wording_number(const char *text, uint64_t most, uint64_t *ret_number) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,181 @@
+# test_timers.py - timers of systemd, anacrontabs and CronJobs become jobs that are due when they were and do what they
+# did; what is not carried over is named. tools/check-timers does more of it, beside a running systemd.
+import datetime
+import os
+import pwd
+import random
+import shutil
+import time
+import unittest
+
+import fleet
+import story
+import timers
+
+ME = pwd.getpwuid(os.geteuid()).pw_name
+YEAR = datetime.date.today().year
+SHOW = "/usr/bin/printf [%%s]"
+
+
+class Imports(story.Story):
+    def setUp(self):
+        self.node = self.fleet.node("one")
+        self.node.init()
+        self.fleet.environment["SYSTEMD_UNIT_PATH"] = f"{self.fleet.path('etc')}:{self.fleet.path('lib')}"
+
+    def write(self, name, text):
+        return timers.write(self.fleet.folder, name, text)
+
+    def timer(self, name, service, times="OnCalendar=yearly", enabled_as=None):
+        path = self.write(f"lib/{name}.timer", f"[Timer]\n{times}\n")
+        self.write(f"lib/{name}.service", f"[Service]\nType=oneshot\nUser={ME}\n{service}\n")
+        os.makedirs(self.fleet.path("etc/timers.target.wants"), exist_ok=True)
+        os.symlink(path, self.fleet.path(f"etc/timers.target.wants/{enabled_as or name}.timer"))
+
+    def output(self, job, status=fleet.DONE):
+        self.node.run("run", job, "--wait", status=status)
+        return self.node.run("logs", job).stdout.strip()
+
+    def assert_says(self, text, *parts):
+        for part in parts:
+            self.assertIn(part, text)
+
+
+class Systemd(Imports):
+    @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd-analyze is missing")
+    def test_calendar_events_are_due_when_systemd_says(self):
+        chance = random.Random(1)
+        events = ["Fri *-*-13 6:00", "Mon *-05~07/1", "*-*~1,3 7..23:30", "02:30", "*:0/15:10 Asia/Kolkata", "quarterly", "Sat..Mon",
+                  f"{YEAR + 1}-03,09-01 4:00", f"{YEAR + 1}..{YEAR + 2}-*-* 12:00", f"@{int(time.time()) + 86400}", "*:*/5", "2001-01-01"]
+        events += [timers.made_up_event(chance) for _ in range(fleet.count(15, 300))]
+        self.node.start()
+        counts, differences = timers.compare_events(self.node, events, "Europe/Berlin", [int(time.time()) + 3600], 400)
+        self.assertEqual(differences, [])
+        self.assertGreaterEqual(counts["the same"], 15)
+        self.assertGreaterEqual(counts["refused by both"], 2)
+
+    def test_commands_get_what_systemd_gave_them(self):
+        secrets = self.write("secrets", 'WORD="not for all"\n')
+        self.timer("words", f'Environment="A=1 2" B=x\nExecStart={SHOW} "a b" c\\sd * \\\n# gone\n $A ${{A}} $$B \\; >')
+        self.timer("steps", f"WorkingDirectory=/usr\nUMask=027\nExecStartPre=-/bin/false\nExecStart=pwd ; sh -c umask\n"
+                            f"EnvironmentFile={secrets}\nExecStart={SHOW} ${{WORD}} *\nExecStart=false\nExecStartPost=echo never")
+        self.timer("dump-db@", "Environment=A=file B=file\nExecStart=/bin/false\n[Unit]\nConditionPathExists=/none", enabled_as="dump-db@srv-x")
+        self.write("lib/dump-db@.service.d/1.conf", "[Service]\nEnvironment=B=hidden\n")
+        self.write("etc/dump-.service.d/1.conf", "[Service]\nEnvironment=A=prefix\n")
+        self.write("lib/dump-db@srv-x.service.d/2.conf", f"[Unit]\nConditionUser=\n[Service]\nExecStart=\nExecStart={SHOW} %i %f $A $B\n")
+        self.timer("unmet", "ExecStart=/bin/true\n[Unit]\nConditionPathExists=|!/usr\nConditionPathExistsGlob=|/none/*")
+        text = self.node.run("import", "systemd", "--direct", status=fleet.PARTIAL).stdout
+        self.assertNotIn("not for all", text)
+        self.node.start()
+        self.node.run("apply", "-", stdin=text)
+        self.assertEqual(self.output("one.timer.words"), "[a b][c d][*][1][2][1 2][$B][;][>]")
+        self.assertEqual(self.output("one.timer.steps", fleet.FAILED), "/usr\n0027\n[not for all][*]")
+        self.assertEqual(self.output("one.timer.dump-db-srv-x"), "[srv-x][/srv/x][prefix][file]")
+        self.node.run("run", "one.timer.unmet", "--wait", status=None)
+        self.assertEqual([run["outcome"] for run in self.node.runs("one.timer.unmet")], ["skipped"])
+
+    def test_times_and_limits_become_keys(self):
+        self.timer("a", "ExecStart=/a\nNice=7\nIOSchedulingClass=idle\nMemoryMax=64M\nTimeoutStartSec=1h 30min\nKillMode=process\n"
+                        "SuccessExitStatus=2 TEMPFAIL\n[Unit]\nConditionACPower=true",
+                   "OnBootSec=15min\nOnUnitInactiveSec=1.5h\nOnCalendar=6,18:00\nRandomizedDelaySec=600\nPersistent=yes")
+        answer = self.node.run("import", "systemd", "a")
+        self.assert_says(answer.stdout, 'cron: "0 6,18 * * *"', "boot: {delay: 15m}", "every: {period: 1h30m, from: end}", "jitter: 10m",
+                         "catch_up: {run: last, within: 3650d}", "nice: 7", "ionice: idle", "memory_limit: 67108864", "time_limit: 1h30m",
+                         "background: keep", "0,2,75", "when: {mains: yes}", "node: one", "directory: /\n")
+        self.assertIn("systemctl disable --now a.timer\n", answer.stderr)
+
+    def test_a_sandbox_stays_with_systemd_or_is_listed(self):
+        self.timer("boxed", "ExecStart=/a\nProtectSystem=strict\nPrivateTmp=no")
+        self.timer("dynamic", "ExecStart=/a\nDynamicUser=yes")
+        kept = self.node.run("import", "systemd").stdout
+        self.assert_says(kept, "unit=boxed.service", "unit=dynamic.service", "systemctl start")
+        listed = self.node.run("import", "systemd", "--direct", "--diff", status=fleet.PARTIAL).stdout
+        self.assert_says(listed, "-> job one.timer.boxed\n       not carried over: ProtectSystem=\n", "-> not carried over: a job has nothing like DynamicUser=")
+
+    def test_what_did_not_run_is_not_brought_to_life(self):
+        self.timer("once", "ExecStart=/a\nRemainAfterExit=yes")
+        self.timer("wrong", "ExecStart=/a", "OnCalendar=*:*/5")
+        self.timer("open", 'ExecStart=/a "b')
+        self.timer("bytes", "ExecStart=/a \\xff")
+        self.timer("masked", "ExecStart=/a")
+        self.timer("off", "ExecStart=/a")
+        os.symlink("/dev/null", self.fleet.path("etc/masked.timer"))
+        os.remove(self.fleet.path("etc/timers.target.wants/off.timer"))
+        answer = self.node.run("import", "systemd", "--direct", status=fleet.PARTIAL)
+        self.assert_says(answer.stdout, "jobs: {}", "RemainAfterExit=", "systemd does not understand it", "a quote is not closed", "not UTF-8")
+        self.assertIn("0 jobs, 4 not carried over", answer.stderr)
+        self.assertNotIn("systemctl", answer.stderr)
+        self.assertIn("is not enabled", self.node.run("import", "systemd", self.fleet.path("lib/off.timer")).stdout)
+        self.assertIn("there is no none.timer", self.node.run("import", "systemd", "none", status=fleet.FAILED).stderr)
+
+
+ANACRONTAB = """\
+# a comment
+WORD = a "b"
+MAILTO=ops@example.org
+1\t5\tday\techo "$WORD" 100% \\
+   done
+START_HOURS_RANGE=3-22
+RANDOM_DELAY=45
+7 25 week true
+@monthly 45 month true
+10 0 ten true
+1 broken
+"""
+
+CRONJOBS = """\
+kind: Service
+spec: &anchor {}
+---
+kind: List
+items:
+- kind: CronJob
+  metadata: {name: report, namespace: shop}
+  spec:
+    schedule: "0 3 */2 * 1"
+    timeZone: Asia/Tokyo
+    concurrencyPolicy: Forbid
+    startingDeadlineSeconds: 300
+    jobTemplate:
+      spec:
+        backoffLimit: 2
+        template:
+          spec:
+            volumes: [{name: data}]
+            containers:
+            - image: busybox
+              command: [printf, "[%s]"]
+              args: ["$(B)", "$$(B)", "$(NONE)"]
+              env: [{name: A, value: a}, {name: B, value: "$(A) b"}, {name: KEY, valueFrom: {secretKeyRef: {name: s}}}]
+              resources: {limits: {cpu: 500m}}
+---
+{"kind": "CronJob", "spec": {"schedule": "@daily", "jobTemplate": {"spec": {"template": {"spec": {"containers": [{"image": "x"}]}}}}}}
+---
+kind: CronJob
+spec: {suspend: true}
+"""
+
+
+class Others(Imports):
+    def test_an_anacrontab_becomes_jobs_that_catch_up(self):
+        answer = self.node.run("import", "anacron", self.write("anacrontab", ANACRONTAB), "--user", ME, status=fleet.PARTIAL)
+        self.assert_says(answer.stdout, 'cron: "35 7 * * *"', 'cron: "26 3 * * SUN"', 'cron: "46 3 1 * *"', "period: 10d", "jitter: 45m",
+                         "within: 3650d", "group: one.anacron", "anacrontab:11: 1 broken\n  # not carried over")
+        self.assert_says(answer.stderr, "4 jobs, 2 not carried over", "put a # before these lines")
+        self.node.start()
+        self.node.run("apply", "-", stdin=answer.stdout.replace("when: {mains: yes}", ""))  # this may be a laptop
+        self.assertEqual(self.output("one.anacron.day" if ME == "root" else f"one.{ME}.anacron.day"), 'a "b" 100% done')
+
+    def test_a_cronjob_becomes_a_job_as_far_as_a_command_goes(self):
+        answer = self.node.run("import", "kubernetes", "-", "--user", ME, stdin=CRONJOBS, status=fleet.PARTIAL)
+        self.assert_says(answer.stdout, 'cron: "0 3 1-31/2 * 1"', "zone: Asia/Tokyo", "busy: skip", "within: 5m", "cpu_limit: 0.5",
+                         "retry: {times: 2, delay: 10s, growth: 2}", "the image busybox", "line 18: volumes", "line 23: the variable KEY",
+                         "has no `command`", "it is suspended")
+        self.assert_says(answer.stderr, "1 job, 5 not carried over", "kubectl -n shop patch cronjob report")
+        self.node.start()
+        self.node.run("apply", "-", stdin=answer.stdout)
+        self.assertEqual(self.output("one.shop.cronjob.report"), "[a b][$(B)][$(NONE)]")
+
+
+if __name__ == "__main__":
+    story.main()
