@@ -109,14 +109,6 @@ void health_note(struct causes *causes, const struct event_row *row)
     health_note_bad(job, end.status, end.due_ms);
 }
 
-void health_stand_by(const struct causes *causes, struct job *job)
-{
-    struct jobs_health *health = &job->health;
-    health->is_unsaid = health->bad_ms != 0;
-    if (health->bad_ms > health->good_ms && health->bad_ms < causes->self->wall_ms - OLD_MS)
-        health->wait_s = OLD_WAIT_S;
-}
-
 struct message_health health_of(const struct job *job)
 {
     struct message_health said = {.life = job->life,

@@ -59,8 +59,6 @@ void health_follow(struct causes *causes, struct job *job, bool is_channel); // 
 void health_note(struct causes *causes, const struct event_row *row); // a result or verdict
 // What was due then went wrong so, though no record says it yet.
 void health_note_bad(struct job *job, enum ledger_status status, int64_t due_ms);
-// Another node sees to the job. Should it come here, its history follows, and may end what is old news here.
-void health_stand_by(const struct causes *causes, struct job *job);
 struct message_health health_of(const struct job *job);
 
 // Of jobs that are not known here, and of times to come, nothing is kept.

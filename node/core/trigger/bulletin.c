@@ -184,7 +184,7 @@ void bulletin_keep_job(struct schedule *schedule, struct job *job)
     if (own->wait_s)
         own->wait_s--;
     if (!sees_to(job))
-        health_stand_by(schedule->causes, job);
+        own->is_unsaid = own->bad_ms != 0; // for when it comes here
     if (!health->channel_count || !sees_to(job))
         return;
     read_disk(schedule, job);
