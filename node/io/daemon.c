@@ -429,8 +429,7 @@ static void confine(struct confine_report *report)
     size_t used = strlen(report->lacks);
     report->confined = MEMBER_CONFINED_PARTLY;
     snprintf(report->lacks + used, sizeof report->lacks - used, "%sa user of its own%s", used ? ", " : "",
-             geteuid() == 0 ? " (adduser --system --group --no-create-home katydid; chown -R katydid DIR/net)"
-                            : "");
+             geteuid() == 0 ? " (`katydid service install` makes one)" : "");
 }
 
 static void run(struct daemon *daemon, uint64_t generation)

@@ -146,6 +146,7 @@ class Restart(story.Story):
         processes.send(self.one.runner, signal.SIGUSR1)
         fleet.wait_until(lambda: "stopping when no job runs" in self.one.log_text(), 30, "it says what it waits for")
         self.assertIn("SIGHUP: the agent goes on", self.one.log_text())
+        self.assertIn("it is being stopped", self.one.run("restart", status=fleet.FAILED).stderr)
         self.one.add("short", "--every", "30d", "--", "true")
         self.one.run("run", "short", "--wait")
         self.open_gate()

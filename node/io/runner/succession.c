@@ -125,6 +125,8 @@ static void grant(struct runner *runner, const char *form, const char *program)
     struct stat status;
     if (atoi(form) < BEQUEST_FORM_OLDEST || atoi(form) > BEQUEST_FORM_NEWEST) {
         refuse(runner, "it cannot leave its runs in form %.20s", form);
+    } else if (runner->is_stopping || runner->idle_by_ms) {
+        refuse(runner, "it is being stopped");
     } else if (stat(program, &status) != 0) {
         refuse(runner, "%.500s: %s", program, strerror(errno));
     } else if (agent_dir_has_own_network_user(&runner->dir) && !(status.st_mode & S_IXOTH)) {
@@ -229,7 +231,7 @@ void succession_tick(struct runner *runner, uint64_t now_ms)
     struct succession *succession = &runner->succession;
     if (succession->asker < 0)
         return;
-    if (runner->is_stopping)
+    if (succession->program && (runner->is_stopping || runner->idle_by_ms))
         refuse(runner, "it is being stopped");
     else if (!succession->program && now_ms >= succession->until_ms)
         hang_up(succession);
@@ -268,6 +270,7 @@ bool succession_inherit(struct runner *runner)
     bequest_keep_open(&bequest, false);
     warden_renew(&runner->processes.house.warden, &runner->processes.house.tree);
     runner->is_ready = true;    // a network process that cannot start is waited out, for jobs go on
+    notice_service("READY=1");  // the runner before may not have come so far
     runner->wants_sweep = true; // what the commands of conditions left behind
     return true;
 }

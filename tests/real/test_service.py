@@ -1,0 +1,93 @@
+# test_service.py - `service install` and `remove` on a copy of this machine that nobody else sees.
+#
+# No service manager runs there, as in an image that is being made. Machines that boot: tools/check-services.
+import os
+import shutil
+import subprocess
+import unittest
+
+import fleet
+import processes
+import story
+
+COPY = """set -e
+for folder in /etc /usr/local /var; do
+    mkdir -p "$0/upper$folder" "$0/work$folder"
+    mount -t overlay overlay -o "lowerdir=$folder,upperdir=$0/upper$folder,workdir=$0/work$folder" $folder
+done
+mount -t tmpfs tmpfs /run
+rm -rf /var/lib/katydid /usr/local/bin/katydid
+find /etc -name 'katydid*' -prune -exec rm -r {} +
+sed -i /^katydid:/d /etc/passwd /etc/group /etc/*shadow
+echo ready; exec sleep 900"""
+DIRECTORY = "/var/lib/katydid"
+UNIT = "/etc/systemd/system/katydid.service"
+
+
+@unittest.skipUnless(os.geteuid() == 0 and shutil.which("systemctl"), "needs root and systemctl")
+class Service(story.Story):
+    def setUp(self):
+        layers = self.fleet.path("layers")
+        os.mkdir(layers)
+        self.copy = subprocess.Popen(["unshare", "--mount", "sh", "-c", f'mount -t tmpfs tmpfs "$0"; {COPY}', layers],
+                                     stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                                     preexec_fn=processes.die_with_the_test)
+        self.addCleanup(self.copy.communicate)
+        self.addCleanup(self.copy.kill)
+        said = self.copy.stdout.readline()
+        if said != "ready\n":
+            self.skipTest(f"no overlays in a mount namespace here: {said}")
+        self.node = self.fleet.node("one")
+        self.node.prefix = ["nsenter", "--mount", "--target", str(self.copy.pid)]
+        self.node.directory = DIRECTORY
+
+    def shell(self, line):
+        return subprocess.run([*self.node.prefix, "sh", "-c", line], capture_output=True, text=True, check=False,
+                              env=self.fleet.environment).stdout.strip()
+
+    def refusal(self, *arguments, directory=DIRECTORY):
+        self.node.directory = directory
+        said = self.node.run(*arguments, status=fleet.FAILED).stderr
+        self.node.directory = DIRECTORY
+        self.assertEqual(said.count("\n"), 1, said)
+        return said
+
+    def test_install_makes_user_program_and_unit_and_remove_takes_the_unit_back(self):
+        self.node.init()
+        self.assertIn("made the system user katydid", self.node.run("service", "install", "systemd").stdout)
+        self.assertEqual(self.shell("stat -c %U /var/lib/katydid/net /var/lib/katydid/net/* | sort -u"), "katydid")
+        self.assertEqual(self.shell(f"cmp {fleet.BINARY} /usr/local/bin/katydid && systemctl is-enabled katydid"), "enabled")
+        shown = self.node.run("service", "show", "systemd").stdout
+        self.assertEqual(self.shell(f"cat {UNIT}"), shown.replace("/usr/bin/", "/usr/local/bin/").strip())
+        self.assertEqual(self.node.run("service", "install", "systemd").stdout, "the service katydid starts with the machine\n")
+        self.assertIn("for another node", self.refusal("service", "install", "systemd", directory="/var/lib/katy"))
+
+        self.node.start()
+        self.assertEqual(self.shell(f"stat -c %U /proc/{processes.children_of(self.node.runner)[0]}/task"), "katydid")
+        self.assertIn("started by hand", self.refusal("service", "install", "systemd"))
+        self.node.stop()
+
+        self.assertIn("so does the node", self.node.run("service", "remove", "systemd").stdout)
+        self.assertEqual(self.shell("find /etc -name '*katydid*'; ls /var/lib/katydid/runner/pin"), "/var/lib/katydid/runner/pin")
+
+    def test_where_no_service_can_be_had_nothing_is_made(self):
+        self.assertIn("none of systemd, OpenRC and procd", self.refusal("init", "--service"))
+        self.assertIn("cannot stand in the file", self.refusal("service", "install", "systemd", directory="/var/a b"))
+        self.shell(f"mkdir -p /run/systemd/system; echo '[Unit]' > {UNIT}")
+        for command in (("init", "--service"), ("service", "install"), ("service", "remove")):
+            self.assertIn("was not made by katydid", self.refusal(*command))
+        self.assertEqual(self.shell(f"cat {UNIT}; ls -d /var/lib/katydid /usr/local/bin/katydid; id katydid"), "[Unit]")
+        program = shutil.copy(fleet.BINARY, self.fleet.folder)
+        self.assertIn("with sudo", self.shell(f"setpriv --reuid 65534 {program} init --service 2>&1"))
+
+
+class Scripts(unittest.TestCase):
+    def test_the_shell_reads_them(self):
+        for manager, directory in (("openrc", "/var/lib/katydid"), ("procd", "/etc/katydid/node")):
+            script = subprocess.run([fleet.BINARY, "service", "show", manager], capture_output=True, text=True, check=True).stdout
+            subprocess.run(["sh", "-n"], input=script, text=True, check=True)
+            self.assertIn(f"/usr/bin/katydid restart --dir {directory}\n", script)
+
+
+if __name__ == "__main__":
+    story.main()
