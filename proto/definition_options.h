@@ -42,8 +42,10 @@ enum definition_preemptible {
 #define DEFINITION_OPTIONS(OPTION, FIELD)                                                                    \
     OPTION("cron", "EXPR", true,                                                                             \
            "minute hour day month weekday, or with seconds first; or @daily, @every 5m")                     \
+    OPTION("daily", "HH:MM", true, "each day at this time")                                                  \
+    OPTION("weekly", "WHEN", true, "days and a time, like sun 02:30, mon,thu 18:00 or mon-fri 07:00")        \
     OPTION("every", "DUR", false, "a period like 90s, 5m or 1d")                                             \
-    OPTION("at", "TIME", true, "a point in time like 2027-03-28T01:30, tomorrow 02:30 or in 1h")             \
+    OPTION("at", "TIME", true, "once, at a time like 2027-03-28T01:30, tomorrow 02:30 or in 1h")             \
     OPTION("expires", "DUR", false, "how long after --at a start still makes sense")                         \
     OPTION("every-from", "anchor|end", false, "--every counts from fixed times or from the end of a run")    \
     OPTION("event", "NAME", false, "when this event is told, like deploy or usb/*")                          \
@@ -52,7 +54,8 @@ enum definition_preemptible {
     OPTION("file-match", "PATTERN", false, "only files in --file with such names, like *.csv")               \
     OPTION("quiet-for", "DUR", false, "with --event, --file: once nothing more came for so long")            \
     OPTION("throttle", "DUR", false, "with --event, --file: at most once in so long")                        \
-    OPTION("after", "JOB", true, "when another job has ended; several: when all have")                       \
+    OPTION("after", "JOB", true,                                                                             \
+           "when another job has ended; several: when all have; a pattern like * for any")                   \
     OPTION("outcome", "ok|not-ok|any", false, "with --after: only when it ended so (default ok)")            \
     OPTION("wait", "all|any", false, "with several --after: for all or each time for any (default all)")     \
     OPTION("match", "due|latest", false,                                                                     \

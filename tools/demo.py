@@ -215,7 +215,7 @@ class Demo:
         row = self.until(lambda: self.first_after(back), 40, f"a run of task-1 on {self.victim} again")
         self.say(f"{self.victim} ran the due time {row['due']}, "
                  f"{(when(row['started']) - back).total_seconds():.1f} s after it was started")
-        self.say(self.katydid(self.survivor, "why", "task-1", row["due"]).stdout)
+        self.say(self.katydid(self.survivor, "why", "task-1", row["due"], "--all").stdout)
 
     def first_after(self, instant):
         rows = [row for row in self.ended(self.survivor, "task-1")

@@ -38,6 +38,7 @@ struct command {
     const struct command_option *options;
     size_t option_count;
     int (*run)(const struct command_line *line);
+    const char *details; // lines of at most 80 columns for `katydid help NAME`; NULL: none
 };
 
 // Runs the command in argv. Returns the exit status of the process.

@@ -57,6 +57,14 @@ static const struct command_option LEAVE[] = {
     {"erase", NULL, false, "also delete the directory of this node, keys and history included"},
 };
 
+static const struct command_option STATUS[] = {
+    {"node", NULL, false, "also all about this node: version, addresses, clock, disk"},
+};
+
+static const struct command_option MEMBERS[] = {
+    {"all", NULL, false, "also those that left"},
+};
+
 static const struct command_option EXPEL[] = {
     {"purge", NULL, false, "it may have lied: drop all it ever told of runs, true or not, with their logs"},
 };
@@ -129,8 +137,9 @@ static const struct command COMMANDS[] = {
     {
         .name = "status",
         .arguments = {"", 0, 0},
-        .help = "this node and its fleet on one screen; exit 1 if something needs a person",
+        .help = "is all well? exit 1 if something needs a person",
         .example = "status",
+        COMMAND_OPTIONS(STATUS),
         .run = commands_status,
     },
     {
@@ -138,6 +147,7 @@ static const struct command COMMANDS[] = {
         .arguments = {"", 0, 0},
         .help = "who is there",
         .example = "members --json",
+        COMMAND_OPTIONS(MEMBERS),
         .run = commands_members,
     },
     {

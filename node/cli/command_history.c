@@ -35,6 +35,7 @@ static const struct command_option LOGS[] = {
 
 static const struct command_option WHY[] = {
     {"zone", "ZONE", false, "the clock of TIME, and of the times shown (default: the zone of the job)"},
+    {"all", NULL, false, "also the bookkeeping: owners, claims, copies"},
 };
 
 static const struct command_option NEXT[] = {

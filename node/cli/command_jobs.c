@@ -52,6 +52,50 @@ static const struct command_option RUN[] = {
     {"missing", NULL, false, "with --from: only those that did not end well"},
 };
 
+static const struct command_option SET[] = {
+    {"unset", "OPTION", true, "take it away, like time-limit or cron; one variable: env.NAME"},
+    DEFINITION_OPTIONS(OPTION, FIELD)};
+
+static const char SET_DETAILS[] =
+    "What is not named stays. --cron, --daily, --weekly, --every and --at stand in\n"
+    "place of all the times it had; --env, --where, --when and --demand add to what\n"
+    "there is. What has changed is shown.\n";
+
+static const char APPLY_DETAILS[] =
+    "A job file:\n"
+    "\n"
+    "  katydid: 1\n"
+    "  defaults: {zone: Europe/Berlin, user: ops}    # for each job below\n"
+    "  jobs:\n"
+    "    backup:\n"
+    "      daily: \"02:30\"                            # or cron: \"30 2 * * *\"\n"
+    "      node: nas\n"
+    "      run: [/usr/local/bin/backup, /srv]        # a program and its words\n"
+    "      time_limit: 2h\n"
+    "      retry: {times: 3, delay: 10m}\n"
+    "    sensor:\n"
+    "      every: 5m\n"
+    "      where: {role: sensor}\n"
+    "      spread: all\n"
+    "      shell: read-sensor >> ~/readings          # or a line for /bin/sh\n"
+    "\n"
+    "A job needs one of run and shell, and at least one of cron, daily, weekly,\n"
+    "every, at, event, file, after, boot and member. Its other keys are the options\n"
+    "of `katydid help add`, with _ for -. Options that go together are one map:\n"
+    "\n"
+    "  every: {period, anchor, from}\n"
+    "  event: {name, from, quiet_for, throttle}\n"
+    "  file: {path, match, on, quiet_for, throttle}\n"
+    "  after: {jobs, outcome, wait, match}\n"
+    "  retry: {times, delay, growth, jitter}\n"
+    "  catch_up: {run, within, spread}\n"
+    "  group: {name, limit, per}\n"
+    "  rolling: {batch, canary, wait, max_failures}\n"
+    "\n"
+    "--dst-gap and --dst-overlap are gap and overlap, --shards 4 is spread: shards 4.\n"
+    "Without a zone UTC is meant. `katydid check FILE` says what a file means, and\n"
+    "`katydid export` prints the jobs there are in this form.\n";
+
 static const struct command_option EMIT[] = {
     {"data", "TEXT", false, "what the job finds in KATYDID_EVENT_DATA, at most 4 KiB"},
     {"data-file", "FILE", false, "the same, from a file; - behind the name: from standard input"},
@@ -66,8 +110,7 @@ static const struct command COMMANDS[] = {
         .arguments = {"NAME TRIGGER [OPTION]... -- COMMAND ARG...", 1, 1},
         .takes_rest = true,
         .help = "define a job",
-        .example =
-            "add backup --cron \"30 2 * * *\" --node nas --time-limit 2h -- /usr/local/bin/backup /srv",
+        .example = "add backup --daily 02:30 --node nas --time-limit 2h -- /usr/local/bin/backup /srv",
         COMMAND_OPTIONS(ADD),
         .run = commands_add,
     },
@@ -78,6 +121,7 @@ static const struct command COMMANDS[] = {
         .example = "apply jobs.yaml --dry-run",
         COMMAND_OPTIONS(APPLY),
         .run = commands_apply,
+        .details = APPLY_DETAILS,
     },
     {
         .name = "check",
@@ -103,6 +147,16 @@ static const struct command COMMANDS[] = {
         .run = commands_import,
     },
     {
+        .name = "set",
+        .arguments = {"JOB OPTION... [-- COMMAND ARG...]", 1, 1},
+        .takes_rest = true,
+        .help = "change a job, with the options of add",
+        .example = "set backup --daily 04:00 --time-limit 3h --unset node",
+        COMMAND_OPTIONS(SET),
+        .run = commands_set,
+        .details = SET_DETAILS,
+    },
+    {
         .name = "edit",
         .arguments = {"JOB", 1, 1},
         .help = "change a job in your editor",
@@ -112,7 +166,7 @@ static const struct command COMMANDS[] = {
     {
         .name = "jobs",
         .arguments = {"", 0, 0},
-        .help = "all jobs",
+        .help = "all jobs, those that need you first",
         .example = "jobs",
         .run = commands_jobs,
     },

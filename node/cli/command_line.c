@@ -8,7 +8,7 @@
 #include "proto/base.h"
 
 enum {
-    OPTION_COUNT_MAX = 96,
+    OPTION_COUNT_MAX = 128,
 };
 
 struct options {
@@ -30,7 +30,7 @@ static void add_options(struct options *options, const struct command *command)
     }
 }
 
-static int refuse_command(const char *name)
+int command_line_refuse_command(const char *name)
 {
     const char *names[OPTION_COUNT_MAX];
     for (size_t i = 0; i < command_count(); i++)
@@ -44,13 +44,17 @@ static int refuse_command(const char *name)
 static int refuse_option(const struct command_line *line, const struct options *options, const char *typed)
 {
     const char *names[OPTION_COUNT_MAX];
-    char bare[NEAREST_WORD_SIZE_MAX + 1] = "";
+    char bare[TYPO_WORD_SIZE_MAX + 1] = "";
     for (size_t i = 0; i < options->count; i++)
         names[i] = options->known[i]->name;
     if (strncmp(typed, "--", 2) == 0)
         strncat(bare, typed + 2, MIN_OF(strcspn(typed + 2, "="), sizeof bare - 1));
     const char *near = bare[0] ? nearest_find(bare, names, options->count) : NULL;
     const char *name = line->command ? line->command->name : "";
+    if (line->command && line->command->takes_rest &&
+        line->argument_count > line->command->arguments.count_max)
+        return print_usage("unknown option `%s`; if it belongs to `%s`, put -- before that", typed,
+                           line->arguments[line->command->arguments.count_max]);
     if (near && strcmp(near, bare) == 0)
         return print_usage("`--%s` takes no value", near);
     if (near)
@@ -150,6 +154,9 @@ static int check_count(const struct command_line *line)
 {
     const struct command *command = line->command;
     const char *gap = command->arguments.usage[0] ? " " : "";
+    if (line->argument_count > command->arguments.count_max && command->takes_rest && !line->has_rest)
+        return print_usage("too many words from `%s` on; if that is the command, put -- before it",
+                           line->arguments[command->arguments.count_max]);
     if (line->argument_count > command->arguments.count_max)
         return print_usage("too many words from `%s` on; usage: katydid %s%s%s",
                            line->arguments[command->arguments.count_max], command->name, gap,
@@ -178,7 +185,7 @@ int command_line_parse(int argc, char **argv, struct command_line *ret_line)
     const char *name = words.items[words.at++];
     ret_line->command = command_find(name);
     if (!ret_line->command)
-        return refuse_command(name);
+        return command_line_refuse_command(name);
     if (parse_command(&words, ret_line))
         return COMMAND_USAGE;
     return ret_line->wants_help ? 0 : check_count(ret_line);

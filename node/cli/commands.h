@@ -41,6 +41,7 @@ int commands_rm(const struct command_line *line);
 int commands_run(const struct command_line *line);
 int commands_runs(const struct command_line *line);
 int commands_service(const struct command_line *line);
+int commands_set(const struct command_line *line);
 int commands_show(const struct command_line *line);
 int commands_status(const struct command_line *line);
 int commands_timeline(const struct command_line *line);

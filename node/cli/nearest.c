@@ -1,42 +1,90 @@
 #include "node/cli/nearest.h"
 
-#include <stdint.h>
 #include <string.h>
 
 #include "proto/base.h"
 
-size_t nearest_distance(const char *a, const char *b)
+// What others call it, and what we do. A pair counts where ours is among the known words; the first wins.
+static const struct {
+    const char *theirs, *ours;
+} WORDS[] = {
+    // commands
+    {"list", "jobs"},
+    {"ls", "jobs"},
+    {"ps", "runs"},
+    {"history", "runs"},
+    {"nodes", "members"},
+    {"machines", "members"},
+    {"hosts", "members"},
+    {"peers", "members"},
+    {"delete", "rm"},
+    {"del", "rm"},
+    {"remove", "rm"},
+    {"stop", "service"},
+    {"start", "agent"},
+    {"daemon", "agent"},
+    {"create", "add"},
+    {"new", "add"},
+    {"update", "set"},
+    {"change", "set"},
+    {"modify", "set"},
+    {"describe", "show"},
+    {"get", "show"},
+    {"info", "show"},
+    {"disable", "pause"},
+    {"suspend", "pause"},
+    {"enable", "resume"},
+    {"kill", "cancel"},
+    {"trigger", "run"},
+    {"exec", "run"},
+    {"output", "logs"},
+    {"tail", "logs"},
+    {"validate", "check"},
+    {"health", "status"},
+    // options and keys
+    {"timeout", "time-limit"},
+    {"timeout", "time_limit"},
+    {"on", "node"},
+    {"host", "node"},
+    {"machine", "node"},
+    {"node", "on"},
+    {"schedule", "cron"},
+    {"interval", "every"},
+    {"retries", "retry"},
+    {"timezone", "zone"},
+    {"tz", "zone"},
+    {"cwd", "directory"},
+    {"workdir", "directory"},
+    {"command", "run"},
+    {"command", "shell"},
+    {"cmd", "run"},
+    {"cmd", "shell"},
+    {"script", "shell"},
+    {"environment", "env"},
+    {"label", "where"},
+    {"labels", "where"},
+    {"description", "note"},
+    {"comment", "note"},
+    {"depends_on", "after"},
+    {"tail", "follow"},
+};
+
+static const char *find_known(const char *word, const char *const *known, size_t count)
 {
-    size_t rows = strlen(a), columns = strlen(b);
-    if (rows > NEAREST_WORD_SIZE_MAX || columns > NEAREST_WORD_SIZE_MAX)
-        return SIZE_MAX;
-    size_t cost[NEAREST_WORD_SIZE_MAX + 1][NEAREST_WORD_SIZE_MAX + 1];
-    for (size_t i = 0; i <= rows; i++)
-        cost[i][0] = i;
-    for (size_t j = 0; j <= columns; j++)
-        cost[0][j] = j;
-    for (size_t i = 1; i <= rows; i++) {
-        for (size_t j = 1; j <= columns; j++) {
-            size_t change = cost[i - 1][j - 1] + (a[i - 1] != b[j - 1]);
-            size_t least = MIN_OF(change, MIN_OF(cost[i - 1][j], cost[i][j - 1]) + 1);
-            if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
-                least = MIN_OF(least, cost[i - 2][j - 2] + 1);
-            cost[i][j] = least;
-        }
-    }
-    return cost[rows][columns];
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(word, known[i]) == 0)
+            return known[i];
+    return NULL;
 }
 
 const char *nearest_find(const char *typed, const char *const *known, size_t count)
 {
-    const char *best = NULL;
-    size_t best_distance = MAX_OF(strlen(typed) / 3, (size_t)1) + 1;
-    for (size_t i = 0; i < count; i++) {
-        size_t distance = nearest_distance(typed, known[i]);
-        if (distance < best_distance) {
-            best_distance = distance;
-            best = known[i];
-        }
-    }
-    return best;
+    struct typo typo = {.typed = typed};
+    const char *found = find_known(typed, known, count);
+    for (size_t i = 0; !found && i < COUNT_OF(WORDS); i++)
+        if (strcmp(typed, WORDS[i].theirs) == 0)
+            found = find_known(WORDS[i].ours, known, count);
+    for (size_t i = 0; i < count; i++)
+        typo_offer(&typo, known[i]);
+    return found ? found : find_known(typo.meant, known, count);
 }

@@ -1,19 +1,12 @@
-// nearest.h - "did you mean": the known word closest to a mistyped one.
+// nearest.h - "did you mean" for our own words: commands, options, keys of a job file.
 //
-// Source: the optimal string alignment distance (Damerau 1964, without moves of a moved letter):
-// insert, delete, replace or swap two neighbours costs one each.
+// People mistype them (proto/typo.h), and they bring the words of other programs along.
 #ifndef NODE_CLI_NEAREST_H
 #define NODE_CLI_NEAREST_H
 
-#include <stddef.h>
+#include "proto/typo.h"
 
-enum {
-    NEAREST_WORD_SIZE_MAX = 40, // longer words have no neighbour
-};
-
-// How many single changes lie between two words; SIZE_MAX when one is too long to compare.
-size_t nearest_distance(const char *a, const char *b);
-// The known word at most a third of the typed one away, the first of equals; NULL when none is near.
+// The known word that means what was typed, else the one that is near it; NULL: none.
 const char *nearest_find(const char *typed, const char *const *known, size_t count);
 
 #endif

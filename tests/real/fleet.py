@@ -158,7 +158,7 @@ class Node:
         def is_ready():
             if self.agent.poll() is not None:
                 raise AssertionError(f"the agent of {self.name} ended: {self.agent.returncode}\n{self.log_tail()}")
-            return self.run("status", status=None).returncode in (DONE, FAILED)
+            return self.run("--json", "status", status=None).returncode in (DONE, FAILED)
         wait_until(is_ready, 60, f"the agent of {self.name} answers")
 
     def is_running(self):

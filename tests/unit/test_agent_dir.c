@@ -135,7 +135,7 @@ static void no_node_there_is_its_own_answer(void **state)
     snprintf(path, sizeof path, "%s/none", world->top);
     assert_int_equal(agent_dir_open(&dir, path), AGENT_DIR_ABSENT);
     agent_dir_close(&dir);
-    assert_int_equal(agent_dir_open(&dir, world->top), AGENT_DIR_REFUSED); // 0755, not ours
+    assert_int_equal(agent_dir_open(&dir, world->top), AGENT_DIR_ABSENT); // 0755, which is not the trouble
     agent_dir_close(&dir);
 }
 

@@ -124,8 +124,11 @@ static void near_words_are_found(void **state)
     assert_string_equal(nearest_find("sttaus", KNOWN, 4), "status");
     assert_string_equal(nearest_find("rsume", KNOWN, 4), "resume");
     assert_null(nearest_find("xyzzy", KNOWN, 4));
-    assert_int_equal(nearest_distance("ab", "ba"), 1);
-    assert_int_equal(nearest_distance("kitten", "sitting"), 3);
+    assert_string_equal(nearest_find("STATUS", KNOWN, 4), "status");
+    assert_string_equal(nearest_find("history", KNOWN, 4), "runs");
+    assert_null(nearest_find("delete", KNOWN, 4)); // rm is not among them
+    assert_int_equal(typo_distance("ab", "ba"), 1);
+    assert_int_equal(typo_distance("kitten", "sitting"), 3);
 }
 
 // Completion scripts put help between single quotes and brackets.
@@ -216,6 +219,56 @@ static void durations_are_short(void **state)
     check_duration(INT64_MIN, "-106751991167d7h");
 }
 
+static void distances_have_one_unit_of_which_there_are_two(void **state)
+{
+    (void)state;
+    static const struct {
+        int64_t ms;
+        const char *text;
+    } CASES[] = {{999, "now"},
+                 {1000, "in 1s"},
+                 {119400, "in 119s"},
+                 {119500, "in 2m"},
+                 {-90 * 60000, "90m ago"},
+                 {2 * HOUR_MS - 20000, "in 2h"},
+                 {26 * HOUR_MS + 13 * 60000, "in 26h"},
+                 {47 * HOUR_MS + 43 * 60000, "in 2d"},
+                 {50 * HOUR_MS, "in 2d"},
+                 {-400 * DAY_MS, "400d ago"}};
+    for (size_t i = 0; i < COUNT_OF(CASES); i++)
+        assert_string_equal(print_relative(DAY_MS + CASES[i].ms, DAY_MS).text, CASES[i].text);
+}
+
+static int64_t said_ms(const char *text)
+{
+    uint64_t ms;
+    struct trigger_error error;
+    return typed_time_parse_duration(text, &ms, &error) ? (int64_t)ms : -1;
+}
+
+static void durations_are_typed_as_people_say_them(void **state)
+{
+    (void)state;
+    static const char *const BAD[] = {
+        "",
+        "5",
+        "min",
+        "5 months",
+        "5M",
+        "1.5 hours",
+        "5 min 1 hour",
+        "5 minutes ago",
+        "1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s"};
+    assert_int_equal(said_ms("5min"), 300000);
+    assert_int_equal(said_ms("5 minutes"), 300000);
+    assert_int_equal(said_ms("1 hour 30 min"), 90 * 60000);
+    assert_int_equal(said_ms("2 weeks"), 14 * DAY_MS);
+    assert_int_equal(said_ms("1s250ms"), 1250);
+    assert_int_equal(typed("1 hour ago", DAY_MS, TYPED_TIME_FUTURE), DAY_MS - HOUR_MS);
+    for (size_t i = 0; i < COUNT_OF(BAD); i++)
+        assert_int_equal(said_ms(BAD[i]), -1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -228,6 +281,8 @@ int main(void)
         cmocka_unit_test(the_table_is_fit_for_completion_scripts),
         cmocka_unit_test(times_are_typed_as_people_say_them),
         cmocka_unit_test(durations_are_short),
+        cmocka_unit_test(distances_have_one_unit_of_which_there_are_two),
+        cmocka_unit_test(durations_are_typed_as_people_say_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

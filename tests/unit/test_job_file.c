@@ -182,7 +182,7 @@ static void unknown_and_later_keys_are_refused_with_a_hint(void **state)
 {
     (void)state;
     refused(LINE_3("{^evry: 5m, run: [x]}"), "did you mean `every`?");
-    refused(LINE_3("{every: 5m, run: [x], ^timeout: 5m}"), "does not know `timeout`");
+    refused(LINE_3("{every: 5m, run: [x], ^timeout: 5m}"), "no key `timeout`; did you mean `time_limit`?");
     refused(LINE_3("{event: usb, run: [x], ^queue: fifo}"), "does not know `queue`");
     refused(LINE_3("{after: {^joob: b}, run: [x]}"), "did you mean `job`?");
     refused(LINE_3("{every: 5m, run: [x], retry: {times: 3, ^dely: 1m}}"), "did you mean `delay`?");
@@ -245,7 +245,7 @@ static void wrong_triggers_point_at_the_column(void **state)
     refused(LINE_3("{every: ^0s, run: [x]}"), "`0s`: no time at all; write a duration like 90s or 5m");
     refused(LINE_3("{every: ^10ms, run: [x]}"), "");
     refused(LINE_3("{every: ^99999999999999999999d, run: [x]}"), "");
-    refused(LINE_3("{every: 5^ minutes, run: [x]}"), "");
+    refused(LINE_3("{every: 5^ moons, run: [x]}"), "");
     refused(LINE_3("{at: \"2027-^13-01T00:00\", run: [x]}"), "");
     refused(LINE_3("{cron: \"0 2 * * *\", zone: ^Mars/Olympus, run: [x]}"), "unknown time zone");
     refused(LINE_3("{cron: \"0 2 * * *\", zone: ^../../etc/passwd, run: [x]}"),

@@ -231,7 +231,7 @@ static void people_are_told_why_nobody_runs_it(void **state)
     (void)support_room_hear(room, OTHER, drained);
     explained(job, ": node-101 takes no work, node-100 has no role=storage");
     support_room_lose(room, &nas);
-    explained(job, ": node-100 has no role=storage");
+    explained(job, ": none has role=storage");
     room->self.drained = true;
     definition = support_definition("sync");
     explained(job_of(&definition), ": node-100 is drained");

@@ -73,7 +73,7 @@ static void a_job_that_nobody_may_run_is_settled_by_its_first_keeper(void **stat
     follow();
     assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
     assert_true(job->settles);
-    assert_string_equal(job->problem, "no eligible node: node-100 has no role=storage");
+    assert_string_equal(job->problem, "no eligible node: none has role=storage");
     (void)support_room_meet(room, OTHER, &(struct labels){storage, 1});
     follow();
     assert_false(job->settles);

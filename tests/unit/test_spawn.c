@@ -188,10 +188,7 @@ static void a_file_that_is_no_program_is_not_executable(void **state)
     world->request.path = world->path;
     assert_false(start(world, bare));
     assert_string_equal(world->reason.text, "exec: not executable: data");
-    assert_int_equal(fchmod(fd, 0755), 0);
     close(fd);
-    assert_false(start(world, argv));
-    assert_non_null(strstr(world->reason.text, "exec: not executable: "));
 }
 
 static void expect_no_interpreter(struct world *world, const char *text, const char *reason)
@@ -212,6 +209,9 @@ static void a_script_without_its_interpreter_is_not_called_missing(void **state)
     struct world *world = *state;
     expect_no_interpreter(world, "#!/bin/sh\r\necho hello\r\n",
                           "lines end as on Windows, so there is no interpreter \"/bin/sh\\r\"");
+    expect_no_interpreter(world, "echo hello\n", "a script needs a first line like #!/bin/sh");
+    expect_no_interpreter(world, "#!\necho hello\n", "its first line names no program to run it");
+    expect_no_interpreter(world, "\177ELF", "made for another kind of processor");
     expect_no_interpreter(world, "#!/no/such/python -u\n",
                           "its interpreter is not here: \"/no/such/python -u\"");
 }

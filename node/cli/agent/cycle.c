@@ -8,6 +8,9 @@
 #include "node/cli/output/print.h"
 #include "node/core/calendar/due.h"
 #include "node/core/cause/upstream.h"
+#include "proto/typo.h"
+
+enum { GUESS_COUNT_MAX = 256 }; // of thousands of jobs each may miss one
 
 static int compare(const struct tree_node *node, const void *name)
 {
@@ -178,13 +181,23 @@ int cycle_refuse(const char *job, const char *circle)
                          circle);
 }
 
+static void notice_missing(const struct cycle *cycle, const struct cycle_job *job, const char *missing)
+{
+    struct typo typo = {.typed = name_short_job(missing)};
+    size_t count = 0;
+    for (const struct cycle_job *other = NULL; count++ < GUESS_COUNT_MAX && (other = next_of(cycle, other));)
+        if (other != job)
+            typo_offer(&typo, name_short_job(other->name));
+    print_notice("%s comes after %s, and there is no such job yet%s%s", name_short_job(job->name), typo.typed,
+                 typo.meant[0] ? "; " : "", typo_hint(&typo, "").text);
+}
+
 void cycle_notice_missing(const struct cycle *cycle, const char *job)
 {
     const struct cycle_job *known = find(cycle, job);
     for (const char *pattern = NULL; known && (pattern = next_pattern(known, pattern));)
         if (is_name(pattern) && !find(cycle, pattern))
-            print_notice("%s comes after %s, and there is no such job yet", name_short_job(job),
-                         name_short_job(pattern));
+            notice_missing(cycle, known, pattern);
 }
 
 int cycle_check(struct session *session, const struct definition *definition)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cli/output/print.h"
+#include "proto/typo.h"
 
 static const void *copy(struct arena *arena, const void *items, size_t count, size_t size)
 {
@@ -17,14 +18,17 @@ static void keep(struct demand_nodes *nodes, const struct control_member *told)
     const struct resources *capacity = &told->capacity;
     *APPEND(nodes->members, nodes->count, nodes->capacity) = (struct control_member){
         .name = arena_text(arena, bytes_of_text(told->name)),
+        .self = told->self,
         .labels = {copy(arena, labels->items, labels->count, sizeof *labels->items), labels->count},
         .capacity = {copy(arena, capacity->items, capacity->count, sizeof *capacity->items),
                      capacity->count}};
 }
 
-static int ask(struct client *client, struct demand_nodes *nodes)
+int demand_nodes_ask(struct client *client, struct demand_nodes *nodes)
 {
     struct control_reply reply;
+    if (nodes->is_asked)
+        return COMMAND_DONE;
     nodes->is_asked = true;
     nodes->arena.ceiling = SIZE_MAX;
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
@@ -34,7 +38,7 @@ static int ask(struct client *client, struct demand_nodes *nodes)
     return client_end(client);
 }
 
-static bool may_run(const struct signer *signer, const struct definition *definition,
+bool demand_may_run(const struct signer *signer, const struct definition *definition,
                     const struct control_member *member)
 {
     const struct scope *scope = &signer->operator_->grants[signer->operator_->grant_count - 1].scope;
@@ -114,7 +118,7 @@ static int check_room(const struct session *session, const struct definition *de
     struct verdict verdict = {0};
     for (size_t i = 0; i < nodes->count; i++) {
         const struct control_member *member = &nodes->members[i];
-        if (!may_run(&session->signer, definition, member))
+        if (!demand_may_run(&session->signer, definition, member))
             verdict.is_narrowed = true;
         else if (!resources_find_lack(&member->capacity, demand))
             return COMMAND_DONE;
@@ -132,7 +136,7 @@ static size_t count_matching(const struct session *session, const struct definit
     size_t count = 0;
     for (size_t i = 0; i < nodes->count; i++) {
         const struct resources *capacity = &nodes->members[i].capacity;
-        count += may_run(&session->signer, definition, &nodes->members[i]) &&
+        count += demand_may_run(&session->signer, definition, &nodes->members[i]) &&
                  (!capacity->count || !resources_find_lack(capacity, &definition->demand));
     }
     return count;
@@ -162,13 +166,16 @@ static int check_parts(const struct definition *definition, size_t matching)
 // It may join later; most likely its name was mistyped, or is that of its host.
 static void notice_stranger(const struct definition *definition, struct demand_nodes *nodes)
 {
+    struct typo typo = {.typed = definition->node};
+    if (strcmp(nodes->stranger, definition->node) == 0)
+        return;
     for (size_t i = 0; i < nodes->count; i++)
         if (strcmp(nodes->members[i].name, definition->node) == 0)
             return;
-    if (strcmp(nodes->stranger, definition->node) != 0)
-        print_notice(
-            "%s is no member, so its jobs cannot run until it joins; `katydid members` has the names",
-            definition->node);
+    for (size_t i = 0; i < nodes->count; i++)
+        typo_offer(&typo, nodes->members[i].name);
+    print_notice("%s is no member, so its jobs cannot run until it joins; %s", definition->node,
+                 typo_hint(&typo, "`katydid members` has the names").text);
     memcpy(nodes->stranger, definition->node, sizeof nodes->stranger);
 }
 
@@ -177,7 +184,7 @@ int demand_check_among(struct session *session, const struct definition *definit
 {
     if (!definition->demand.count && !definition->parts.kind && !definition->node[0])
         return COMMAND_DONE;
-    int status = nodes->is_asked ? COMMAND_DONE : ask(&session->client, nodes);
+    int status = demand_nodes_ask(&session->client, nodes);
     if (status == COMMAND_DONE && definition->node[0])
         notice_stranger(definition, nodes);
     if (status == COMMAND_DONE && definition->demand.count)
@@ -189,6 +196,7 @@ int demand_check_among(struct session *session, const struct definition *definit
 int demand_check(struct session *session, const struct definition *definition)
 {
     struct demand_nodes nodes = {0};
+    memcpy(nodes.stranger, definition->node, sizeof nodes.stranger); // of one job the agent tells that
     int status = demand_check_among(session, definition, &nodes);
     demand_nodes_deinit(&nodes);
     return status;

@@ -9,7 +9,7 @@
 #include "node/cli/agent/session.h"
 
 struct demand_nodes { // zeroed at first; the agent is asked when the first job needs it, and once
-    struct control_member *members; // owned: name, labels and capacity
+    struct control_member *members; // owned: name, self, labels and capacity
     size_t count, capacity;
     struct arena arena; // what they point into
     bool is_asked;
@@ -21,6 +21,11 @@ int demand_check(struct session *session, const struct definition *definition) W
 // The same, for one of many.
 int demand_check_among(struct session *session, const struct definition *definition,
                        struct demand_nodes *nodes) WARN_UNUSED;
+
+int demand_nodes_ask(struct client *client, struct demand_nodes *nodes) WARN_UNUSED; // unless that was done
 void demand_nodes_deinit(struct demand_nodes *nodes);
+// By its name and labels, and the scope of the signer; what it has does not count.
+bool demand_may_run(const struct signer *signer, const struct definition *definition,
+                    const struct control_member *member);
 
 #endif

@@ -188,7 +188,7 @@ void job_view_where(const struct definition *definition, struct buffer *out)
     size_t start = out->size;
     const struct print_text spread = describe_spread(definition);
     if (definition->node[0])
-        print_append(out, "node %s", definition->node);
+        buffer_add_text(out, definition->node);
     for (size_t i = 0; i < definition->where.count; i++)
         print_append(out, "%s%s=%s", out->size > start ? ", " : "", definition->where.items[i].key,
                      definition->where.items[i].value);

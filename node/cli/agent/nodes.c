@@ -6,6 +6,7 @@
 #include "crdt/scope.h"
 #include "node/cli/output/print.h"
 #include "proto/parcel.h"
+#include "proto/typo.h"
 
 enum { PASS_COUNT_MAX = 64 }; // whoever shows records in a decent order needs one or two
 
@@ -122,6 +123,16 @@ static int find_id(struct session *session, const char *text, struct node_id *re
     return status;
 }
 
+static int refuse_unknown(const struct directory *directory, const char *text)
+{
+    struct typo typo = {.typed = text};
+    for (const struct directory_node *node = NULL; (node = directory_next(directory, node));)
+        if (!node->is_revoked)
+            typo_offer(&typo, node->name);
+    return print_status(COMMAND_NOT_FOUND, "no node is called %s; %s", text,
+                        typo_hint(&typo, "`katydid members` lists them").text);
+}
+
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node)
 {
     struct node_id id = {{0}};
@@ -129,9 +140,7 @@ int nodes_find(struct session *session, const char *text, const struct directory
     if (status != COMMAND_DONE)
         return status;
     *ret_node = directory_find(&session->directory, &id);
-    if (!*ret_node)
-        return print_status(COMMAND_NOT_FOUND, "no node is called %s; `katydid members` lists them", text);
-    return COMMAND_DONE;
+    return *ret_node ? COMMAND_DONE : refuse_unknown(&session->directory, text);
 }
 
 int nodes_check_unique(const struct directory *directory, const char *text, const struct directory_node *node)

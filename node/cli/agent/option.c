@@ -8,7 +8,7 @@
 #include "node/cli/job/job_value.h"
 #include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
-#include "node/core/calendar/duration.h"
+#include "node/cli/output/typed_time.h"
 #include "node/io/clock.h"
 
 void option_host_name(char ret_name[NAME_ROOM])
@@ -71,7 +71,7 @@ int option_duration(const struct command_line *line, const char *option, uint64_
 {
     const char *text = command_line_find(line, option);
     struct trigger_error error;
-    if (text && !duration_parse(text, ret_ms, &error))
+    if (text && !typed_time_parse_duration(text, ret_ms, &error))
         return print_usage("--%s %s: %s", option, text, error.text);
     return COMMAND_DONE;
 }

@@ -1,4 +1,5 @@
 #include "node/cli/agent/session.h"
+#include "node/cli/output/print.h"
 
 #include <stdlib.h>
 
@@ -53,6 +54,12 @@ int session_find_job(struct session *session, const char *job)
 {
     job_view_close(&session->view);
     return job_view_open_or_none(&session->client, &session->trust, job, &session->view);
+}
+
+void session_notice_problem(struct session *session, const char *job)
+{
+    if (session_find_job(session, job) == COMMAND_DONE && session->view.row && session->view.row->problem[0])
+        print_notice("%s: %s", name_short_job(job), session->view.row->problem);
 }
 
 struct buffer *session_add(struct session *session)

@@ -27,6 +27,8 @@ void session_close(struct session *session); // safe on a zeroed one
 
 // Asks for the job ("namespace/name") anew. One that is not there is fine: view.row is NULL then.
 int session_find_job(struct session *session, const char *job) WARN_UNUSED;
+// The same, to say on stderr why it cannot run, if so.
+void session_notice_problem(struct session *session, const char *job);
 
 // Room for one more signed record; valid until the next call.
 struct buffer *session_add(struct session *session);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "node/cli/job/job_daily.h"
 #include "node/cli/output/local_time.h"
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/due.h"
@@ -15,7 +16,8 @@ void trigger_view_text(const struct definition_trigger *trigger, const struct zo
 {
     char text[TRIGGER_TEXT_SIZE];
     if (trigger->kind == DEFINITION_CRON) {
-        buffer_add_text(out, trigger->expression);
+        const struct print_text daily = job_daily_text(trigger->expression);
+        buffer_add_text(out, daily.text[0] ? daily.text : trigger->expression);
     } else if (trigger->kind == DEFINITION_AT) {
         print_append(out, "at %s%s", local_time_short(zone->zone, trigger->instants_ms[0], now_ms).text,
                      trigger->instant_count > 1 ? " ..." : "");

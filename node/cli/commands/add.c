@@ -6,6 +6,7 @@
 #include "node/cli/agent/demand.h"
 #include "node/cli/agent/job_view.h"
 #include "node/cli/agent/place.h"
+#include "node/cli/agent/prospect.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/add_options.h"
@@ -37,7 +38,7 @@ static int read_job(const struct command_line *line, const char *zone, struct ar
     if (status == COMMAND_DONE && !name_split_job(name, job->definition.namespace_name, job->definition.name))
         status = COMMAND_USAGE;
     if (status == COMMAND_DONE)
-        status = add_options_read(line, arena, map);
+        status = add_options_read(line, NULL, arena, map);
     if (status == COMMAND_DONE && !job_schema_read(map, &context, arena, job, &error))
         status = add_options_refuse(&error);
     return status;
@@ -78,13 +79,13 @@ static int check_future(const struct preview *preview, const struct definition *
     return print_failure("never due: %s; nothing was added", text);
 }
 
-static void print_next(const struct preview *preview)
+static void print_next(const struct preview *preview, const char *title)
 {
     bool is_carried_out = false;
     int64_t now_ms = clock_wall_ms(), due_ms = now_ms;
     int count = 0;
     for (; count < NEXT_COUNT && preview_next(preview, due_ms, &due_ms); count++) {
-        preview_print(preview, count ? "    " : "next", due_ms, now_ms);
+        preview_print(preview, count ? "    " : title, due_ms, now_ms);
         is_carried_out |= !preview_blackout_end_ms(preview, due_ms);
     }
     if (count && !is_carried_out)
@@ -100,19 +101,28 @@ static json_t *next_document(const struct preview *preview)
     return times;
 }
 
-static void print_added(const struct job_schema_job *job, const struct preview *preview, const char *name)
+static bool is_once(const struct definition *definition)
+{
+    return definition->trigger_count == 1 && definition->triggers[0].kind == DEFINITION_AT &&
+           definition->triggers[0].instant_count == 1;
+}
+
+static void print_added(const struct command_line *line, const struct job_schema_job *job,
+                        const struct preview *preview, const char *name)
 {
     const struct definition *definition = &job->definition;
+    const char *at = command_line_find(line, "at");
     char parts[JOB_SPREAD_TEXT_ROOM];
+    int64_t second;
     job_spread_explain(&definition->parts, parts);
     print_line("added %s, to run as %s", name, definition->user);
     if (job->needs_zone && !job->has_zone)
         print_line("zone  %s, the one of this machine; --zone says otherwise", definition->zone);
     if (parts[0])
         print_line("runs  %s", parts);
-    print_next(preview);
-    if (definition->spread == DEFINITION_SPREAD_ONE)
-        print_line("note  at-least-once: while the fleet is split, each part of it runs the job");
+    print_next(preview, is_once(definition) ? "once" : "next");
+    if (at && is_once(definition) && typed_time_parse_clock(at, &second))
+        print_line("note  for every day: katydid set %s --daily %s", name, at);
 }
 
 static int put_job(const struct command_line *line, struct session *session, struct job_schema_job *job,
@@ -127,8 +137,20 @@ static int put_job(const struct command_line *line, struct session *session, str
                                  document_number(job->definition.life), "record",
                                  document_hex(&id, sizeof id), "next", next_document(preview)));
     else if (status == COMMAND_DONE)
-        print_added(job, preview, name);
+        print_added(line, job, preview, name);
     return status;
+}
+
+// A job that cannot run is taken all the same: its node or its script may come later. But it is said.
+static void tell_prospects(const struct command_line *line, struct session *session,
+                           const struct definition *definition, const char *name)
+{
+    struct prospect prospect = {0};
+    size_t node_count = prospect_tell(&prospect, session, definition);
+    prospect_deinit(&prospect);
+    if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE && !command_line_has(line, "json"))
+        print_line("note  if the network splits, each side runs it; not so with --node");
+    session_notice_problem(session, name);
 }
 
 static int add_to_fleet(const struct command_line *line, struct job_schema_job *job,
@@ -144,18 +166,17 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     if (status == COMMAND_DONE)
         status = session_find_job(&session, name);
     if (status == COMMAND_DONE && session.view.row)
-        status = print_failure("job %s exists already; change it with `katydid edit %s` or `katydid apply`",
-                               name_short_job(name), name_short_job(name));
+        status = print_failure(
+            "job %s exists already; change it with `katydid set %s`, `katydid edit` or `katydid apply`",
+            name_short_job(name), name_short_job(name));
     if (status == COMMAND_DONE)
         status = cycle_check(&session, definition);
     if (status == COMMAND_DONE)
         status = demand_check(&session, definition);
     if (status == COMMAND_DONE)
         status = put_job(line, &session, job, preview);
-    // A job nobody may run is taken all the same: the node may come later. But it is said.
-    if (status == COMMAND_DONE && session_find_job(&session, name) == COMMAND_DONE && session.view.row &&
-        session.view.row->problem[0])
-        print_notice("%s: %s", name_short_job(name), session.view.row->problem);
+    if (status == COMMAND_DONE)
+        tell_prospects(line, &session, definition, name);
     session_close(&session);
     return status;
 }

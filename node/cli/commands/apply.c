@@ -8,6 +8,7 @@
 #include "node/cli/agent/demand.h"
 #include "node/cli/agent/job_view.h"
 #include "node/cli/agent/place.h"
+#include "node/cli/agent/prospect.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/diff.h"
@@ -230,14 +231,19 @@ static int check_circles(struct plan *plan)
     return status;
 }
 
-static int check_demands(struct plan *plan)
+static int check_nodes(struct plan *plan)
 {
-    struct demand_nodes nodes = {0};
+    struct prospect prospect = {0};
     int status = COMMAND_DONE;
-    for (size_t i = 0; status == COMMAND_DONE && i < plan->count; i++)
-        if (plan->steps[i].kind == STEP_ADDED || plan->steps[i].kind == STEP_CHANGED)
-            status = demand_check_among(&plan->session, &plan->steps[i].wanted->definition, &nodes);
-    demand_nodes_deinit(&nodes);
+    for (size_t i = 0; status == COMMAND_DONE && i < plan->count; i++) {
+        if (plan->steps[i].kind != STEP_ADDED && plan->steps[i].kind != STEP_CHANGED)
+            continue;
+        const struct definition *definition = &plan->steps[i].wanted->definition;
+        status = demand_check_among(&plan->session, definition, &prospect.nodes);
+        if (status == COMMAND_DONE)
+            prospect_tell(&prospect, &plan->session, definition);
+    }
+    prospect_deinit(&prospect);
     return status;
 }
 
@@ -375,7 +381,7 @@ int commands_apply(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = check_circles(&plan);
     if (status == COMMAND_DONE)
-        status = check_demands(&plan);
+        status = check_nodes(&plan);
     if (status == COMMAND_DONE)
         status = carry_out(line, &plan);
     forget(&plan);

@@ -1,4 +1,5 @@
-// `edit`: one job in the person's editor; what comes back is signed as the successor of what was opened.
+// `edit`, `set`: one job, changed in the person's editor or by options, is signed as the successor of what
+// was opened.
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,16 +11,21 @@
 #include "node/cli/agent/cycle.h"
 #include "node/cli/agent/demand.h"
 #include "node/cli/agent/job_view.h"
+#include "node/cli/agent/prospect.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
+#include "node/cli/job/add_options.h"
 #include "node/cli/job/diff.h"
 #include "node/cli/job/job_change.h"
 #include "node/cli/job/job_set.h"
 #include "node/cli/job/job_yaml.h"
+#include "node/cli/job/preview.h"
+#include "node/cli/job/set_options.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
 
 struct editing {
+    bool is_json;
     struct session *session;
     struct job_view *view; // the version that was opened
     char path[64];         // of the text; stays when something goes wrong, so that no typing is lost
@@ -91,24 +97,65 @@ static int check_base(struct editing *editing)
     return status;
 }
 
+static void print_result(const struct editing *editing, const struct definition *definition, bool is_changed)
+{
+    const char *name = name_short_job(editing->view->job);
+    struct buffer after = {0};
+    job_yaml_print(definition, name, &after);
+    if (editing->is_json) {
+        document_print(json_pack("{s:s, s:o, s:b}", "name", name, "version",
+                                 document_number(definition->version), "changed", is_changed));
+    } else if (is_changed) {
+        print_line("changed %s (version %llu)", name, (unsigned long long)definition->version);
+        diff_print(buffer_view(&editing->before), buffer_view(&after), stdout);
+    } else {
+        print_line("unchanged %s", name);
+    }
+    buffer_deinit(&after);
+}
+
+// What does not run any more because of its signer is signed anew.
+static bool is_unchanged(const struct editing *editing, const struct definition *definition)
+{
+    const struct trust_definition *before = &editing->view->signed_;
+    bool is_same =
+        before->permission == PERMISSION_GRANTED && job_change_is_none(definition, &before->definition);
+    if (is_same)
+        print_result(editing, &before->definition, false);
+    return is_same;
+}
+
+// The view is gone afterwards.
+static void tell_prospects(struct editing *editing, const struct definition *definition)
+{
+    struct prospect prospect = {0};
+    char job[NAME_JOB_ROOM];
+    memcpy(job, editing->view->job, sizeof job);
+    prospect_tell(&prospect, editing->session, definition);
+    prospect_deinit(&prospect);
+    session_notice_problem(editing->session, job);
+}
+
 static int sign_and_put(struct editing *editing, struct definition *definition)
 {
-    struct buffer after = {0};
     struct signer *signer = &editing->session->signer;
     int status = sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user);
     if (status != COMMAND_DONE)
         return status;
     job_change_follow(definition, &editing->base, sign_stamp(signer));
     sign_definition(signer, definition, session_add(editing->session));
-    job_yaml_print(definition, name_short_job(editing->view->job), &after);
     status = session_put(editing->session);
     if (status == COMMAND_DONE) {
-        print_line("changed %s (version %llu)", name_short_job(editing->view->job),
-                   (unsigned long long)definition->version);
-        diff_print(buffer_view(&editing->before), buffer_view(&after), stdout);
+        print_result(editing, definition, true);
+        tell_prospects(editing, definition);
     }
-    buffer_deinit(&after);
     return status;
+}
+
+static int check_fleet(struct session *session, const struct definition *definition)
+{
+    int status = cycle_check(session, definition);
+    return status == COMMAND_DONE ? demand_check(session, definition) : status;
 }
 
 static int take_back(struct editing *editing)
@@ -121,47 +168,90 @@ static int take_back(struct editing *editing)
     }
     struct job_schema_job *job = &editing->set.jobs[0];
     job_change_keep_anchors(job, &editing->view->signed_.definition);
-    // What does not run any more because of its signer is signed anew.
-    if (editing->view->signed_.permission == PERMISSION_GRANTED &&
-        job_change_is_none(&job->definition, &editing->view->signed_.definition)) {
-        print_line("unchanged %s", name_short_job(editing->view->job));
+    if (is_unchanged(editing, &job->definition))
         return COMMAND_DONE;
-    }
     status = check_base(editing);
     if (status != COMMAND_DONE)
         return status;
-    status = cycle_check(editing->session, &job->definition);
-    if (status == COMMAND_DONE)
-        status = demand_check(editing->session, &job->definition);
+    status = check_fleet(editing->session, &job->definition);
     if (status != COMMAND_DONE)
         print_notice("your text is in %s", editing->path);
     return status == COMMAND_DONE ? sign_and_put(editing, &job->definition) : status;
 }
 
-static int edit(struct session *session)
+static int edit(const struct command_line *line, struct editing *editing)
 {
-    struct job_view *view = &session->view;
-    struct editing editing = {.session = session, .view = view};
-    job_view_base(&session->trust, view, &editing.base);
-    job_yaml_print(&view->signed_.definition, name_short_job(view->job), &editing.before);
-    int status = write_text(&editing);
+    (void)line;
+    int status = write_text(editing);
     if (status == COMMAND_DONE)
-        status = run_editor(&editing);
+        status = run_editor(editing);
     if (status == COMMAND_DONE)
-        status = take_back(&editing);
+        status = take_back(editing);
     if (status == COMMAND_DONE)
-        unlink(editing.path);
+        unlink(editing->path);
+    return status;
+}
+
+// A time that was mistyped must not take the place of one that works.
+static int check_future(const struct definition *definition, const struct definition *before)
+{
+    const struct hash wanted = definition_schedule(definition), present = definition_schedule(before);
+    char room[PREVIEW_WHY_ROOM], text[ADD_OPTIONS_TEXT_ROOM];
+    struct preview preview;
+    struct preview_error error;
+    if (hash_equal(&wanted, &present) || preview_open_definition(definition, NULL, &preview, &error))
+        return COMMAND_DONE;
+    const char *why = preview_why_never(&preview, definition, clock_wall_ms(), room);
+    preview_close(&preview);
+    if (!why)
+        return COMMAND_DONE;
+    add_options_name(why, text);
+    return print_failure("never due: %s; nothing was changed", text);
+}
+
+static int set(const struct command_line *line, struct editing *editing)
+{
+    const struct definition *before = &editing->view->signed_.definition;
+    struct job_schema_job job;
+    int status = set_options_read(line, before, &editing->set.arena, &job);
+    if (status != COMMAND_DONE || is_unchanged(editing, &job.definition))
+        return status;
+    status = check_future(&job.definition, before);
+    if (status == COMMAND_DONE)
+        status = check_fleet(editing->session, &job.definition);
+    return status == COMMAND_DONE ? sign_and_put(editing, &job.definition) : status;
+}
+
+static int change(const struct command_line *line, int (*how)(const struct command_line *, struct editing *))
+{
+    struct session session;
+    struct editing editing = {
+        .is_json = command_line_has(line, "json"), .session = &session, .view = &session.view};
+    int status = session_open_job(line, SCOPE_DEFINE, &session);
+    if (status == COMMAND_DONE) {
+        job_view_base(&session.trust, &session.view, &editing.base);
+        job_yaml_print(&session.view.signed_.definition, name_short_job(session.view.job), &editing.before);
+        status = how(line, &editing);
+    }
     buffer_deinit(&editing.before);
     job_set_deinit(&editing.set);
+    session_close(&session);
     return status;
 }
 
 int commands_edit(const struct command_line *line)
 {
-    struct session session;
-    int status = session_open_job(line, SCOPE_DEFINE, &session);
-    if (status == COMMAND_DONE)
-        status = edit(&session);
-    session_close(&session);
-    return status;
+    return change(line, edit);
+}
+
+int commands_set(const struct command_line *line)
+{
+    bool says_something = line->has_rest;
+    for (size_t i = 0; i < line->value_count; i++) {
+        const char *option = line->values[i].option->name;
+        says_something |= add_options_key_of(option).key || strcmp(option, "unset") == 0;
+    }
+    if (!says_something)
+        return print_usage("say what to change, like --daily 04:00; `katydid help set` lists the options");
+    return change(line, set);
 }

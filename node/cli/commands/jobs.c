@@ -1,356 +1,221 @@
-// `jobs`, `show`, `export`: the table, and one job with everything about it.
+// `jobs`: a line for each job, those that need a person first.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "crdt/stamp.h"
-#include "node/cli/agent/job_view.h"
+#include "node/cli/agent/last_run.h"
 #include "node/cli/agent/queues.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
-#include "node/cli/job/job_yaml.h"
 #include "node/cli/output/grid.h"
-#include "node/cli/output/local_time.h"
-#include "node/cli/output/print.h"
-#include "node/cli/output/terminal.h"
 #include "node/cli/output/turn.h"
 #include "node/io/clock.h"
 
-enum { COLUMN_LAST = 5, COLUMN_REMARK };
+enum { REASON_BESIDE_SIZE_MAX = 8 }; // "exit 127"; a longer one is a remark
 
-struct list {
-    struct grid grid;
-    struct zone_file zone;
-    json_t *documents;
-    json_t *rows; // the index of each job, by its whole name
-    bool is_json;
+enum rank { RANK_WRONG, RANK_STUCK, RANK_WELL };
+
+struct row {                // its texts are in the arena of the list
+    struct control_job job; // name, owner, problem, and what is no pointer
+    const char *when, *where, *reason;
+    enum rank rank;
+    size_t index;
+    bool has_running;                   // on some node; `job` tells of this one, and counts what is frozen
+    const struct control_turn *waiting; // the first of its runs that does not run; NULL: none
 };
 
-static struct print_text describe_next(const struct control_job *row, const struct zone *zone, int64_t now_ms)
+struct list {
+    struct zone_file zone;
+    struct arena texts;
+    struct row *rows; // owned
+    size_t count, capacity;
+    json_t *indexes;   // of each job, by its whole name
+    json_t *documents; // NULL: it is for people
+    json_t *silent;    // the names of nodes that could not be asked
+    struct queues queues;
+};
+
+static const char *keep(struct list *list, const char *text)
 {
-    if (row->paused || row->next_ms == 0)
-        return print_format(row->paused ? "paused" : "-");
-    return print_format("%s (%s)", local_time_short(zone, row->next_ms, now_ms).text,
-                        print_relative(row->next_ms, now_ms).text);
+    return arena_text(&list->texts, bytes_of_text(text));
 }
 
-static struct print_text describe_last(const struct control_job *row, const struct zone *zone, int64_t now_ms)
+static enum rank rank_of(const struct control_job *job)
 {
-    return print_format("%s %s", ledger_status_text(row->last_status),
-                        local_time_short(zone, row->last_due_ms, now_ms).text);
-}
-
-static void add_last(struct grid *grid, const struct control_job *row, const struct zone *zone,
-                     int64_t now_ms)
-{
-    if (row->running)
-        grid_add_colour(grid, "running", TERMINAL_BLUE);
-    else if (row->last_due_ms)
-        grid_add_colour(grid, describe_last(row, zone, now_ms).text, terminal_colour_of(row->last_status));
-    else
-        grid_add(grid, "-");
+    if (last_run_is_wrong(job) && (!job->paused || job->problem[0]))
+        return RANK_WRONG;
+    return job->problem[0] ? RANK_STUCK : RANK_WELL;
 }
 
 static void add_row(struct list *list, const struct job_view *view)
 {
     struct buffer when = {0}, where = {0};
-    int64_t now_ms = clock_wall_ms();
-    job_view_when(&view->signed_.definition, &list->zone, now_ms, &when);
+    struct row *row = APPEND(list->rows, list->count, list->capacity);
+    job_view_when(&view->signed_.definition, &list->zone, clock_wall_ms(), &when);
     job_view_where(&view->signed_.definition, &where);
-    grid_add(&list->grid, name_short_job(view->job));
-    grid_add(&list->grid, (const char *)when.data);
-    grid_add(&list->grid, (const char *)where.data);
-    grid_add(&list->grid, view->row->owner[0] ? view->row->owner : "-");
-    grid_add_colour(&list->grid, describe_next(view->row, list->zone.zone, now_ms).text,
-                    view->row->paused ? TERMINAL_YELLOW : TERMINAL_PLAIN);
-    add_last(&list->grid, view->row, list->zone.zone, now_ms);
-    grid_add_colour(&list->grid, view->row->problem, TERMINAL_RED);
+    *row = (struct row){.job = *view->row,
+                        .when = keep(list, (const char *)when.data),
+                        .where = keep(list, (const char *)where.data),
+                        .reason = "",
+                        .rank = rank_of(view->row),
+                        .index = list->count};
+    row->job.job = keep(list, view->job);
+    row->job.owner = keep(list, view->row->owner);
+    row->job.problem = keep(list, view->row->problem);
     buffer_deinit(&when);
     buffer_deinit(&where);
 }
 
-static int take_row(void *context, const struct job_view *view)
+static int take_job(void *context, const struct job_view *view)
 {
     struct list *list = context;
-    json_object_set_new(list->rows, view->job, document_number(json_object_size(list->rows)));
-    if (list->is_json)
+    json_object_set_new(list->indexes, view->job, document_number(json_object_size(list->indexes)));
+    if (list->documents)
         json_array_append_new(list->documents, job_view_document(view));
     else
         add_row(list, view);
     return COMMAND_DONE;
 }
 
-// Of several runs of a job one that runs names the state, and the first of the others is told.
-static void mark_row(struct list *list, size_t row, const struct control_turn *turn, bool has_running)
+static void take_turn(struct list *list, const struct control_turn *turn)
 {
-    if (!has_running)
-        grid_replace(&list->grid, row, COLUMN_LAST, turn_state(turn), turn_colour(turn));
-    if (!list->grid.cells[(row + 1) * list->grid.column_count + COLUMN_REMARK]
-             .width) // a problem matters more
-        grid_replace(&list->grid, row, COLUMN_REMARK, turn_sentence(turn, clock_wall_ms()).text,
-                     TERMINAL_PLAIN);
-}
-
-static bool find_row(const struct list *list, const struct control_turn *turn, size_t *ret_row)
-{
-    const json_t *row = json_object_get(list->rows, turn->job);
-    if (row)
-        *ret_row = (size_t)json_integer_value(row);
-    return row != NULL;
-}
-
-static void mark_rows(struct list *list, const struct queues *queues)
-{
-    struct {
-        bool has_running, is_marked;
-    } *seen = base_alloc(json_object_size(list->rows), sizeof *seen);
-    size_t row;
-    for (size_t i = 0; i < queues->turn_count; i++) {
-        if (queues->turns[i].state != CONTROL_RUNNING || !find_row(list, &queues->turns[i], &row))
-            continue;
-        seen[row].has_running = true;
-        grid_replace(&list->grid, row, COLUMN_LAST, "running", TERMINAL_BLUE);
-    }
-    for (size_t i = 0; i < queues->turn_count; i++) {
-        const struct control_turn *turn = &queues->turns[i];
-        if (turn->state == CONTROL_RUNNING || !find_row(list, turn, &row) || seen[row].is_marked)
-            continue;
-        seen[row].is_marked = true;
-        mark_row(list, row, turn, seen[row].has_running);
-    }
-    free(seen);
-}
-
-static void mark_documents(struct list *list, const struct queues *queues)
-{
-    size_t row;
-    for (row = 0; row < json_array_size(list->documents); row++)
-        json_object_set_new(json_array_get(list->documents, row), "queue", json_array());
-    for (size_t i = 0; i < queues->turn_count; i++)
-        if (find_row(list, &queues->turns[i], &row))
-            json_array_append_new(json_object_get(json_array_get(list->documents, row), "queue"),
-                                  turn_document(&queues->turns[i]));
+    const json_t *number = json_object_get(list->indexes, turn->job);
+    size_t index = (size_t)json_integer_value(number);
+    if (!number)
+        return;
+    if (list->documents)
+        json_array_append_new(json_object_get(json_array_get(list->documents, index), "queue"),
+                              turn_document(turn));
+    else if (turn->state == CONTROL_RUNNING)
+        list->rows[index].has_running = true;
+    else if (!list->rows[index].waiting)
+        list->rows[index].waiting = turn;
 }
 
 // A row does not tell on which node a run of its job waits: so all are asked, once for the whole table.
 static void add_turns(const struct client *client, struct list *list)
 {
-    struct queues queues = {0};
-    queues_ask_beside(client, "", NULL, 0, &queues);
-    (list->is_json ? mark_documents : mark_rows)(list, &queues);
-    queues_deinit(&queues);
+    queues_ask_beside(client, "", NULL, 0, &list->queues);
+    for (size_t i = 0; i < json_array_size(list->documents); i++)
+        json_object_set_new(json_array_get(list->documents, i), "queue", json_array());
+    for (size_t i = 0; i < list->queues.turn_count; i++)
+        take_turn(list, &list->queues.turns[i]);
+}
+
+static void add_reasons(struct client *client, struct list *list)
+{
+    uint64_t until_ms = clock_now_ms() + LAST_RUN_PATIENCE_MS;
+    for (size_t i = 0; i < list->count; i++)
+        if (list->rows[i].rank == RANK_WRONG && !list->rows[i].job.problem[0]) {
+            const struct last_run last = last_run_ask(client, list->rows[i].job.job, until_ms);
+            list->rows[i].reason = keep(list, last.reason);
+        }
+}
+
+// Who sees to it did not answer, or nobody does and some node is away: what this node heard last may be old.
+static bool is_unknown(const struct list *list, const struct control_job *job)
+{
+    if (job->owner[0])
+        return json_object_get(list->silent, job->owner) != NULL;
+    return json_object_size(list->silent) && strstr(job->problem, " is away");
+}
+
+static void add_last(const struct list *list, const struct row *row, struct grid *grid)
+{
+    const struct control_job *job = &row->job;
+    bool has_reason = row->reason[0] && strlen(row->reason) <= REASON_BESIDE_SIZE_MAX;
+    if (row->has_running || (job->running && !row->waiting))
+        grid_add_colour(grid, "running", TERMINAL_BLUE);
+    else if (row->waiting)
+        grid_add_colour(grid, turn_state(row->waiting), turn_colour(row->waiting));
+    else if (is_unknown(list, job))
+        grid_add_colour(grid, "?", TERMINAL_YELLOW);
+    else if (job->last_due_ms)
+        grid_add_colour(
+            grid,
+            print_format("%s %s%s%s", ledger_status_text(job->last_status),
+                         print_relative(MIN_OF(job->last_due_ms, clock_wall_ms()), clock_wall_ms()).text,
+                         has_reason ? ", " : "", has_reason ? row->reason : "")
+                .text,
+            terminal_colour_of(job->last_status));
+    else
+        grid_add(grid, "-");
+}
+
+static void add_cells(const struct list *list, const struct row *row, struct grid *grid)
+{
+    const struct control_job *job = &row->job;
+    grid_add(grid, name_short_job(job->job));
+    grid_add(grid, row->when);
+    grid_add(grid, row->where);
+    add_last(list, row, grid);
+    if (job->paused)
+        grid_add_colour(grid, "paused", TERMINAL_YELLOW);
+    else
+        grid_add(grid, job->next_ms ? print_relative(job->next_ms, clock_wall_ms()).text : "-");
+    if (job->problem[0])
+        grid_add_colour(grid, job->problem, TERMINAL_RED);
+    else if (row->waiting)
+        grid_add(grid, turn_sentence(row->waiting, clock_wall_ms()).text);
+    else
+        grid_add(grid, strlen(row->reason) > REASON_BESIDE_SIZE_MAX ? row->reason : "");
+}
+
+static int compare_rows(const void *left, const void *right)
+{
+    const struct row *a = left, *b = right;
+    return a->rank != b->rank ? (int)a->rank - (int)b->rank : (a->index > b->index) - (a->index < b->index);
+}
+
+static void print_rows(struct list *list)
+{
+    static const char *const HEADINGS[] = {"~JOB", "~?WHEN", "~?WHERE", "LAST", "NEXT", ""};
+    struct grid grid;
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    grid.is_last_below = true;
+    qsort(list->rows, list->count, sizeof *list->rows, compare_rows);
+    for (size_t i = 0; i < list->count; i++)
+        add_cells(list, &list->rows[i], &grid);
+    grid_print(&grid, stdout);
+    grid_deinit(&grid);
+}
+
+static int ask(struct session *session, struct list *list)
+{
+    const struct control_reply *end = &session->client.end;
+    int status = job_view_each(&session->client, &session->trust, take_job, list);
+    if ((status != COMMAND_DONE && status != COMMAND_PARTIAL) || !json_object_size(list->indexes))
+        return status;
+    for (size_t i = 0; i < end->unreachable_count; i++)
+        json_object_set_new(list->silent, end->unreachable[i], json_true());
+    add_turns(&session->client, list);
+    add_reasons(&session->client, list);
+    return status;
 }
 
 int commands_jobs(const struct command_line *line)
 {
-    static const char *const HEADINGS[] = {"NAME", "WHEN", "WHERE", "OWNER", "NEXT", "LAST", ""};
     struct session session;
     struct list list = {.zone = zone_file_local(),
-                        .documents = json_array(),
-                        .rows = json_object(),
-                        .is_json = command_line_has(line, "json")};
-    grid_init(&list.grid, HEADINGS, COUNT_OF(HEADINGS));
+                        .texts.ceiling = SIZE_MAX,
+                        .indexes = json_object(),
+                        .documents = command_line_has(line, "json") ? json_array() : NULL,
+                        .silent = json_object()};
     int status = session_open(line, &session);
     if (status == COMMAND_DONE)
-        status = job_view_each(&session.client, &session.trust, take_row, &list);
-    if ((status == COMMAND_DONE || status == COMMAND_PARTIAL) && json_object_size(list.rows))
-        add_turns(&session.client, &list);
-    if (list.is_json && (status == COMMAND_DONE || status == COMMAND_PARTIAL))
+        status = ask(&session, &list);
+    if (list.documents && (status == COMMAND_DONE || status == COMMAND_PARTIAL))
         document_print(json_incref(list.documents));
-    else if (grid_row_count(&list.grid))
-        grid_print(&list.grid, stdout);
+    else if (list.count)
+        print_rows(&list);
     else if (status == COMMAND_DONE)
         print_notice("no jobs yet; `katydid help add` shows how to make one");
-    json_decref(list.rows);
+    json_decref(list.indexes);
     json_decref(list.documents);
-    grid_deinit(&list.grid);
-    session_close(&session);
-    return status;
-}
-
-// ---- show ----
-
-struct shown {
-    const struct trust *trust;
-    const struct job_view *view;
-    struct zone_file zone;
-    int64_t now_ms;
-};
-
-static struct print_text time_of(const struct shown *shown, int64_t at_ms)
-{
-    return local_time_short(shown->zone.zone, at_ms, shown->now_ms);
-}
-
-static void print_definition(const struct definition *definition, const char *name)
-{
-    struct buffer yaml = {0};
-    job_yaml_print(definition, name, &yaml);
-    print_lines(buffer_view(&yaml));
-    buffer_deinit(&yaml);
-}
-
-static void print_signature(const struct shown *shown)
-{
-    const struct trust_definition *definition = &shown->view->signed_;
-    print_line("signed    by %s, %s (life %llu, version %llu)%s%s", definition->signer,
-               time_of(shown, stamp_wall_ms(definition->definition.stamp)).text,
-               (unsigned long long)definition->definition.life,
-               (unsigned long long)definition->definition.version,
-               definition->permission ? "; does not run: " : "",
-               definition->permission ? permission_text(definition->permission) : "");
-}
-
-static void print_pause(const struct shown *shown, const char *by, const struct pause *pause)
-{
-    print_line("paused    by %s, %s%s%s%s%s", by, time_of(shown, stamp_wall_ms(pause->stamp)).text,
-               pause->until_ms ? " until " : "", pause->until_ms ? time_of(shown, pause->until_ms).text : "",
-               pause->note ? ": " : "", pause->note ? pause->note : "");
-}
-
-static json_t *pause_document(const struct trust_pause *signed_)
-{
-    const struct pause *pause = &signed_->pause;
-    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "id", document_hex(&signed_->id, sizeof signed_->id), "by",
-                     document_text(signed_->signer), "at", document_time(stamp_wall_ms(pause->stamp)),
-                     "until", document_time(pause->until_ms), "note", document_text_or_null(pause->note));
-}
-
-// Into `list`; NULL: they are printed.
-static int show_pauses(const struct shown *shown, json_t *list)
-{
-    const struct control_job *row = shown->view->row;
-    for (size_t i = 0; i < row->pause_count; i++) {
-        struct trust_pause pause;
-        int status = trust_open_pause(shown->trust, shown->view->job, row->pauses[i], &pause);
-        if (status != COMMAND_DONE)
-            return status;
-        if (list)
-            json_array_append_new(list, pause_document(&pause));
-        else
-            print_pause(shown, pause.signer, &pause.pause);
-        trust_close_pause(&pause);
-    }
-    return COMMAND_DONE;
-}
-
-static void print_conflict(const struct shown *shown, const struct trust_definition *other)
-{
-    print_line("conflict  %s wrote another version %llu (%s), which is not the one that runs:", other->signer,
-               (unsigned long long)other->definition.version,
-               time_of(shown, stamp_wall_ms(other->definition.stamp)).text);
-    print_definition(&other->definition, name_short_job(shown->view->job));
-}
-
-static json_t *definition_document(const struct trust_definition *signed_, const char *name)
-{
-    struct buffer yaml = {0};
-    job_yaml_print(&signed_->definition, name, &yaml);
-    json_t *object = json_pack(
-        "{s:o, s:o, s:o, s:o, s:o}", "record", document_hex(&signed_->id, sizeof signed_->id), "version",
-        document_number(signed_->definition.version), "by", document_text(signed_->signer), "at",
-        document_time(stamp_wall_ms(signed_->definition.stamp)), "yaml", document_bytes(buffer_view(&yaml)));
-    buffer_deinit(&yaml);
-    return object;
-}
-
-// Into `list`; NULL: they are printed.
-static int show_conflicts(const struct shown *shown, json_t *list)
-{
-    const struct control_job *row = shown->view->row;
-    for (size_t i = 0; i < row->conflict_count; i++) {
-        struct trust_definition other;
-        int status = trust_open_definition(shown->trust, shown->view->job, row->conflicts[i], &other);
-        if (status != COMMAND_DONE)
-            return status;
-        if (list)
-            json_array_append_new(list, definition_document(&other, name_short_job(shown->view->job)));
-        else
-            print_conflict(shown, &other);
-        trust_close_definition(&other);
-    }
-    return COMMAND_DONE;
-}
-
-static void print_owners(const struct control_job *row)
-{
-    char keepers[256] = "";
-    for (size_t i = 0; i < row->keeper_count; i++) {
-        size_t used = strlen(keepers);
-        snprintf(keepers + used, sizeof keepers - used, "%s%s", i ? ", " : "", row->keepers[i]);
-    }
-    print_line("owner     %s%s%s%s", row->owner[0] ? row->owner : "nobody", keepers[0] ? " (records at " : "",
-               keepers, keepers[0] ? ")" : "");
-}
-
-static int print_job(const struct shown *shown)
-{
-    const struct control_job *row = shown->view->row;
-    print_definition(&shown->view->signed_.definition, name_short_job(shown->view->job));
-    printf("\n");
-    print_owners(row);
-    print_line("next      %s", describe_next(row, shown->zone.zone, shown->now_ms).text);
-    if (row->last_due_ms)
-        print_line("last      %s%s", describe_last(row, shown->zone.zone, shown->now_ms).text,
-                   row->running ? "; running now" : "");
-    print_signature(shown);
-    if (row->problem[0])
-        print_line("problem   %s", row->problem);
-    int status = show_pauses(shown, NULL);
-    return status == COMMAND_DONE ? show_conflicts(shown, NULL) : status;
-}
-
-static int print_document(const struct shown *shown)
-{
-    const struct control_job *row = shown->view->row;
-    json_t *object = job_view_document(shown->view), *pauses = json_array(), *conflicts = json_array();
-    json_object_set_new(object, "keepers", document_texts(row->keepers, row->keeper_count));
-    json_object_set_new(object, "definition",
-                        definition_document(&shown->view->signed_, name_short_job(shown->view->job)));
-    json_object_set_new(object, "pauses", pauses);
-    json_object_set_new(object, "conflicts", conflicts);
-    int status = show_pauses(shown, pauses);
-    if (status == COMMAND_DONE)
-        status = show_conflicts(shown, conflicts);
-    if (status == COMMAND_DONE)
-        document_print(json_incref(object));
-    json_decref(object);
-    return status;
-}
-
-int commands_show(const struct command_line *line)
-{
-    struct session session;
-    int status = session_open_job(line, NULL, &session);
-    if (status == COMMAND_DONE) {
-        struct shown shown = {.trust = &session.trust,
-                              .view = &session.view,
-                              .zone = zone_file_local(),
-                              .now_ms = clock_wall_ms()};
-        status = command_line_has(line, "json") ? print_document(&shown) : print_job(&shown);
-    }
-    session_close(&session);
-    return status;
-}
-
-// ---- export: the table as YAML that `apply` would find unchanged ----
-
-static int add_job(void *yaml, const struct job_view *view)
-{
-    job_yaml_print(&view->signed_.definition, name_short_job(view->job), yaml);
-    return COMMAND_DONE;
-}
-
-int commands_export(const struct command_line *line)
-{
-    struct session session;
-    struct buffer yaml = {0};
-    int status = session_open(line, &session);
-    if (status == COMMAND_DONE)
-        status = job_view_each(&session.client, &session.trust, add_job, &yaml);
-    if (status == COMMAND_DONE)
-        job_yaml_print_file(buffer_view(&yaml), yaml.size > 0);
-    buffer_deinit(&yaml);
+    json_decref(list.silent);
+    queues_deinit(&list.queues);
+    arena_deinit(&list.texts);
+    free(list.rows);
     session_close(&session);
     return status;
 }

@@ -10,6 +10,7 @@
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
+#include "proto/typo.h"
 
 // ---- what stays ----
 
@@ -117,6 +118,15 @@ static int take_root(struct revoking *revoking)
     return print_failure("this fleet has no root key but the one that would have to sign this");
 }
 
+static int refuse_unknown(const struct authority_log *log, const char *name)
+{
+    struct typo typo = {.typed = name};
+    for (size_t i = 0; i < log->operator_count; i++)
+        typo_offer(&typo, log->operators[i].name);
+    return print_status(COMMAND_NOT_FOUND, "no operator %s; %s", name,
+                        typo_hint(&typo, "`katydid key list` shows them").text);
+}
+
 static int take_whom(const struct command_line *line, struct revoking *revoking)
 {
     const char *name = command_line_argument(line, 1);
@@ -126,7 +136,7 @@ static int take_whom(const struct command_line *line, struct revoking *revoking)
         return status == COMMAND_DONE ? take_root(revoking) : status;
     }
     if (!operator_)
-        return print_status(COMMAND_NOT_FOUND, "no operator %s; `katydid key list` shows them", name);
+        return refuse_unknown(&revoking->session.trust.log, name);
     revoking->id = operator_->id;
     revoking->key = operator_->key;
     revoking->is_revoked = operator_->is_revoked;

@@ -6,7 +6,7 @@
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/print.h"
-#include "node/core/calendar/duration.h"
+#include "node/cli/output/typed_time.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/io/clock.h"
 
@@ -45,7 +45,7 @@ static int read_end(const struct command_line *line, int64_t *ret_until_ms)
         return option_future(line, "until", ret_until_ms);
     if (command_line_has(line, "until"))
         return print_usage("--until and --for together; choose one");
-    if (!duration_parse(length, &length_ms, &error))
+    if (!typed_time_parse_duration(length, &length_ms, &error))
         return print_usage("--for %s: %s", length, error.text);
     if (length_ms == 0)
         return print_usage("--for %s: no time at all; write a duration like 90s or 5m", length);

@@ -35,8 +35,8 @@ static void add_turn(struct grid *grid, const struct control_turn *turn, int64_t
 
 static void print_node(const struct queues *queues, const struct queues_node *node, int64_t now_ms)
 {
-    static const char *const HEADINGS[] = {"  JOB",  "STATE", ">PRIORITY", ">WAITED",
-                                           "LENGTH", "START", "END",       "BEHIND"};
+    static const char *const HEADINGS[] = {"  JOB",   "STATE", ">?PRIORITY", ">WAITED",
+                                           "?LENGTH", "START", "END",        "BEHIND"};
     struct grid grid;
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     for (size_t i = 0; i < node->turn_count; i++)

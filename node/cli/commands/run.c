@@ -264,28 +264,58 @@ static json_t *end_document(const struct control_run *row, const struct part_row
     return object;
 }
 
+// A job that runs on each node has an end for each. They are shown like the parts of one, for which the first
+// that is not ok stands.
+static struct control_run sum_up(const struct part_rows *ends, struct part_rows *parts,
+                                 struct print_text *reason)
+{
+    const struct control_run *worst = ends->rows;
+    size_t ok_count = 0;
+    for (const struct control_run *end = ends->rows; end < ends->rows + ends->count; end++) {
+        struct control_run part = *end;
+        const struct print_text text = print_format("node %s", end->part_text);
+        part.part_text = text.text;
+        part_rows_add(parts, &part);
+        ok_count += end->status == LEDGER_OK;
+        if (worst->status == LEDGER_OK)
+            worst = end;
+    }
+    part_rows_sort(parts);
+    *reason = print_format("%zu of %zu nodes ok", ok_count, ends->count);
+    return (struct control_run){.status = worst->status == LEDGER_OPEN ? LEDGER_LOST : worst->status,
+                                .reason = reason->text,
+                                .node = "",
+                                .exit_code = -1};
+}
+
+static int show_end(const struct part_rows *ends, struct part_rows *parts, json_t *document)
+{
+    struct print_text reason;
+    const struct control_run end = ends->count == 1 ? ends->rows[0] : sum_up(ends, parts, &reason);
+    if (document)
+        json_object_update_new(document, end_document(&end, parts));
+    else
+        print_end(&end, parts);
+    return end.status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
+}
+
 static int wait_for_end(struct client *client, const struct record_id *order, json_t *document)
 {
     const struct print_text id = print_hex(order, HASH_SIZE);
     struct control_reply reply;
-    struct control_run end = {0};
-    struct part_rows parts = {0};
+    struct part_rows ends = {0}, parts = {0};
     client->waits_for_ever = true;
     client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
-        if (reply.is.run.is_part) {
-            part_rows_add(&parts, &reply.is.run);
-        } else {
-            end = reply.is.run;
-            client_keep(client);
-        }
+        struct control_run *row = &reply.is.run;
+        if (!row->is_part)
+            row->part_text = row->node[0] ? row->node : row->owner; // what never started has no node
+        part_rows_add(row->is_part ? &parts : &ends, row);
     }
-    if (end.job && document)
-        json_object_update_new(document, end_document(&end, &parts));
-    else if (end.job)
-        print_end(&end, &parts);
+    int status = ends.count ? show_end(&ends, &parts, document) : client_end(client);
+    part_rows_deinit(&ends);
     part_rows_deinit(&parts);
-    return !end.job ? client_end(client) : end.status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
+    return status;
 }
 
 static int run(const struct command_line *line, struct session *session, uint64_t within_ms)
@@ -373,8 +403,7 @@ static int open_job(struct session *session, const char *job)
     char namespace_name[NAME_ROOM], name[NAME_ROOM];
     int status = session_find_job(session, job);
     if (status == COMMAND_DONE && !view->row && !view->dead_life)
-        return print_status(COMMAND_NOT_FOUND, "there is no job %s; `katydid jobs` lists them",
-                            name_short_job(job));
+        return client_end(&session->client); // which says so
     if (status == COMMAND_DONE && name_split_job(view->job, namespace_name, name))
         status = sign_check(&session->signer, SCOPE_TRIGGER, namespace_name, NULL);
     return status;

@@ -161,7 +161,7 @@ static void add_row(const struct list *list, const struct control_run *row, stru
         grid_add_format(grid, "%s to %s (%llu)", due.text, describe_time(list, row->last_due_ms).text,
                         (unsigned long long)row->count);
     else
-        grid_add_format(grid, "%s%s%s%s", due.text, row->trigger == 0xffff ? " (by order)" : "",
+        grid_add_format(grid, "%s%s%s%s", due.text, row->trigger == 0xffff ? " (by hand)" : "",
                         row->part_text[0] ? ", " : "", row->part_text);
     grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
     if (row->part_count)
@@ -199,7 +199,9 @@ static void print_grid(struct list *list)
     const struct print_text due = print_format("DUE (%s)", zone_file_city(&list->zone));
     static const char *const USAGE[] = {"WAITED",  "FROZEN",    "CPU",    "MEMORY",
                                         "WRITTEN", "START-OFF", "END-OFF"};
-    const char *headings[GRID_COLUMN_COUNT_MAX] = {"JOB", due.text, "OUTCOME", "NODE", "LATE", "TOOK"};
+    const char *headings[GRID_COLUMN_COUNT_MAX] = {
+        list->is_long ? "JOB" : "~JOB",  due.text, "OUTCOME", "NODE", list->is_long ? "LATE" : "?LATE",
+        list->is_long ? "TOOK" : "?TOOK"};
     size_t count = 0;
     struct grid grid;
     while (headings[count])
@@ -209,7 +211,7 @@ static void print_grid(struct list *list)
     headings[count++] = "RUN";
     list->has_triggers = has_several_triggers(list);
     if (list->has_triggers)
-        headings[count++] = "TRIGGER";
+        headings[count++] = "~TRIGGER";
     headings[count++] = "REASON";
     grid_init(&grid, headings + list->has_job, count - list->has_job);
     list->id_size = distinct_size(list);

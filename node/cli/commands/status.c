@@ -1,27 +1,28 @@
-// `status`, `members`, `owner`: the fleet as one agent sees it.
+// `status`: is all well? If not: what, and what to type.
 #include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/cli/agent/client.h"
-#include "node/cli/agent/job_view.h"
+#include "node/cli/agent/last_run.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/document.h"
-#include "node/cli/output/grid.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/turn.h"
+#include "node/cli/output/terminal.h"
+#include "node/cli/output/wrap.h"
+#include "node/io/clock.h"
 
-static const char *confined_text(enum member_confined confined)
-{
-    static const char *const WORDS[] = {
-        [MEMBER_CONFINED_NO] = "no", [MEMBER_CONFINED_PARTLY] = "partly", [MEMBER_CONFINED_FULL] = "full"};
-    return WORDS[confined];
-}
+enum {
+    RUN_COUNT_MAX = 2000, // that are looked at for the sum of a day
+    DAY_MS = 24 * 3600 * 1000,
+    NEXT_COUNT = 2,
+};
 
-// ---- status ----
+// ---- this node ----
 
 static uint64_t size_of_files(int directory, const char *part)
 {
@@ -50,11 +51,12 @@ static uint64_t stored_bytes(const char *path)
     return size_bytes;
 }
 
-static void print_status_screen(const struct control_status *status, uint64_t size_bytes)
+static void print_node(const struct control_status *status, uint64_t size_bytes)
 {
     static const char *const STORAGE[] = {[MEMBER_STORAGE_OK] = "ok",
                                           [MEMBER_STORAGE_FULL] = "disk full",
                                           [MEMBER_STORAGE_FAILED] = "disk failed"};
+    putchar('\n');
     print_line("fleet     %s (%s), authority entry %llu", status->fleet_name,
                print_hex(&status->fleet, 8).text, (unsigned long long)status->authority_number);
     print_line("node      %s, katydid %s, up %s, %s%s", status->node_name, status->version,
@@ -71,13 +73,196 @@ static void print_status_screen(const struct control_status *status, uint64_t si
                status->clock_reason);
     print_line("storage   %s%s%s", STORAGE[status->storage], size_bytes ? ", " : "",
                size_bytes ? print_size(size_bytes).text : "");
-    print_line("confined  %s", confined_text(status->confined));
-    enum terminal_colour colour = terminal_has_colour(stdout) ? TERMINAL_RED : TERMINAL_PLAIN;
-    for (size_t i = 0; i < status->problem_count; i++) {
-        printf("%sproblem%s   ", terminal_start(colour), terminal_reset(colour));
-        print_line("%s", status->problems[i]);
+    print_line("confined  %s", print_confined(status->confined));
+}
+
+// ---- the fleet ----
+
+struct noted { // a job
+    char name[NAME_JOB_ROOM];
+    int64_t at_ms;
+    enum ledger_status status;
+};
+
+struct overview {
+    struct client client; // one of its own: the texts of the status live in the other
+    uint64_t until_ms;    // nothing more is asked then
+    struct noted *wrong;  // owned: when they were due last
+    size_t wrong_count, wrong_capacity;
+    struct noted next[NEXT_COUNT]; // the soonest first
+};
+
+static void note_next(struct overview *overview, struct noted job)
+{
+    for (struct noted *place = overview->next; job.at_ms && place < overview->next + NEXT_COUNT; place++) {
+        if (place->at_ms && place->at_ms <= job.at_ms)
+            continue;
+        const struct noted later = *place;
+        *place = job;
+        job = later;
     }
 }
+
+// Names and times only, which are the agent's word like all else here: so no signature is looked at.
+static void ask_jobs(struct overview *overview)
+{
+    struct control_reply reply;
+    client_send(&overview->client, &(struct control_request){.kind = CONTROL_JOBS,
+                                                             .local = clock_now_ms() > overview->until_ms});
+    while (client_next(&overview->client, CONTROL_REPLY_JOB, &reply)) {
+        const struct control_job *row = &reply.is.job;
+        struct noted job = {.at_ms = row->last_due_ms, .status = row->last_status};
+        snprintf(job.name, sizeof job.name, "%s", row->job);
+        if (last_run_is_wrong(row))
+            *APPEND(overview->wrong, overview->wrong_count, overview->wrong_capacity) = job;
+        job.at_ms = row->paused || !row->owner[0] ? 0 : row->next_ms;
+        note_next(overview, job);
+    }
+}
+
+static const char *plural(size_t count)
+{
+    return count == 1 ? "" : "s";
+}
+
+static void print_head(const struct control_status *status)
+{
+    unsigned away = status->members_dead, all = status->members_alive + status->members_suspect + away;
+    char *text = print_new("%s  %u machine%s%s%s; %u job%s%s; %s", status->fleet_name, all, plural(all),
+                           away ? print_format(", %u away", away).text : "",
+                           status->drained ? ", this one drained" : "", status->jobs, plural(status->jobs),
+                           status->jobs_paused ? print_format(", %u paused", status->jobs_paused).text : "",
+                           status->problem_count ? "this needs you:" : "all is well");
+    wrap_line("", text, 2);
+    free(text);
+}
+
+static void print_marked(const char *text)
+{
+    enum terminal_colour colour = terminal_has_colour(stdout) ? TERMINAL_RED : TERMINAL_PLAIN;
+    printf("%s!%s ", terminal_start(colour), terminal_reset(colour));
+    wrap_print(text, (struct wrap){2, 4, terminal_columns(stdout)}, stdout);
+    putchar('\n');
+}
+
+// False: no more was learnt than the agent has said.
+static bool print_wrong(struct overview *overview, const struct noted *job)
+{
+    const struct last_run last = last_run_ask(&overview->client, job->name, overview->until_ms);
+    const char *name = name_short_job(job->name);
+    if (!last.count)
+        return false;
+    const struct print_text often = print_format(", %llu times%s in a row", (unsigned long long)last.count,
+                                                 last.has_more ? " or more" : "");
+    char *text = print_new("job %s: %s %s%s%s%s%s%s; `katydid %s %s`", name, ledger_status_text(job->status),
+                           print_relative(MIN_OF(job->at_ms, clock_wall_ms()), clock_wall_ms()).text,
+                           last.node[0] ? " on " : "", last.node, last.count > 1 ? often.text : "",
+                           last.reason[0] ? ": " : "", last.reason, last.output_bytes ? "logs" : "why", name);
+    print_marked(text);
+    free(text);
+    if (last.output_bytes) {
+        const struct print_text line = last_run_ask_line(&overview->client, &last.run, overview->until_ms);
+        if (line.text[0])
+            wrap_line("    > ", line.text, 6);
+    }
+    return true;
+}
+
+// The agent tells of a job that went wrong in so many words (node/core/api/problems.c).
+static void print_problem(struct overview *overview, const char *problem)
+{
+    char start[NAME_JOB_ROOM + 32];
+    for (size_t i = 0; i < overview->wrong_count; i++) {
+        const struct noted *job = &overview->wrong[i];
+        snprintf(start, sizeof start, "job %s: %s;", name_short_job(job->name),
+                 ledger_status_text(job->status));
+        if (strncmp(problem, start, strlen(start)) == 0 && print_wrong(overview, job))
+            return;
+    }
+    print_marked(problem);
+}
+
+struct day {
+    uint64_t counts[LEDGER_OK + 1]; // by outcome
+    size_t row_count;
+    int64_t since_ms;
+};
+
+static struct day ask_day(struct client *client, bool duplicates)
+{
+    struct day day = {.since_ms = clock_wall_ms() - DAY_MS};
+    struct control_reply reply;
+    client_send(client, &(struct control_request){.kind = CONTROL_RUNS,
+                                                  .since_ms = day.since_ms,
+                                                  .limit = RUN_COUNT_MAX,
+                                                  .duplicates = duplicates});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        const struct control_run *row = &reply.is.run;
+        if (row->is_part || row->is_duplicate || (size_t)row->status >= COUNT_OF(day.counts))
+            continue;
+        day.counts[row->status] += MAX_OF(row->count, (uint64_t)1);
+        if (++day.row_count == RUN_COUNT_MAX)
+            day.since_ms = row->due_ms;
+    }
+    return day;
+}
+
+static void print_day(struct overview *overview)
+{
+    struct buffer text = {0};
+    if (clock_now_ms() > overview->until_ms)
+        return;
+    const struct day day = ask_day(&overview->client, false);
+    size_t twice = day.row_count && clock_now_ms() <= overview->until_ms
+                       ? ask_day(&overview->client, true).row_count
+                       : 0;
+    for (int status = LEDGER_OK; status > LEDGER_OPEN; status--)
+        if (day.counts[status])
+            print_append(&text, "%s%llu %s", text.size ? ", " : "", (unsigned long long)day.counts[status],
+                         ledger_status_text((enum ledger_status)status));
+    print_append(&text, "%s%s", text.size ? "" : "nothing has ended",
+                 twice ? print_format("; %zu ran twice", twice).text : "");
+    buffer_add_u8(&text, 0);
+    // Of a busy fleet a shorter time is summed up.
+    const struct print_text span = print_relative(day.since_ms, clock_wall_ms());
+    wrap_line(print_format("  last %-4.*s  ", (int)strcspn(span.text, " "), span.text).text,
+              (const char *)text.data, 13);
+    buffer_deinit(&text);
+}
+
+static void print_next(const struct overview *overview)
+{
+    struct buffer text = {0};
+    for (const struct noted *job = overview->next; job < overview->next + NEXT_COUNT && job->at_ms; job++)
+        print_append(&text, "%s%s %s", text.size ? ", " : "", name_short_job(job->name),
+                     print_relative(MAX_OF(job->at_ms, clock_wall_ms()), clock_wall_ms()).text);
+    buffer_add_u8(&text, 0);
+    if (text.data[0])
+        wrap_line("  next       ", (const char *)text.data, 13);
+    buffer_deinit(&text);
+}
+
+static void print_overview(const struct control_status *status, const char *directory, uint64_t until_ms)
+{
+    struct overview overview = {.until_ms = until_ms};
+    bool has_jobs = status->jobs && client_open_quietly(directory, &overview.client);
+    if (has_jobs)
+        ask_jobs(&overview);
+    print_head(status);
+    for (size_t i = 0; i < status->problem_count; i++) {
+        fputs(i ? "" : "\n", stdout);
+        print_problem(&overview, status->problems[i]);
+    }
+    if (has_jobs) {
+        putchar('\n');
+        print_day(&overview);
+        print_next(&overview);
+    }
+    client_close(&overview.client);
+    free(overview.wrong);
+}
+
+// ---- for scripts ----
 
 static json_t *counts_document(const struct control_status *status)
 {
@@ -106,7 +291,7 @@ static void print_status_document(const struct control_status *status, uint64_t 
     json_object_set_new(object, "isolated", json_boolean(status->isolated));
     json_object_set_new(object, "clock_trusted", json_boolean(status->clock_trusted));
     json_object_set_new(object, "time", document_time(status->wall_ms));
-    json_object_set_new(object, "confined", json_string(confined_text(status->confined)));
+    json_object_set_new(object, "confined", json_string(print_confined(status->confined)));
     json_object_set_new(object, "storage", json_string(STORAGE[status->storage]));
     json_object_set_new(object, "stored_bytes", document_number(size_bytes));
     json_object_set_new(object, "generation", document_number(status->generation));
@@ -127,6 +312,7 @@ int commands_status(const struct command_line *line)
 {
     struct client client = {0};
     struct control_reply reply;
+    const uint64_t until_ms = clock_now_ms() + LAST_RUN_PATIENCE_MS;
     int status = client_open(line, &client);
     if (status == COMMAND_DONE)
         status = client_ask(&client, &(struct control_request){.kind = CONTROL_STATUS}, CONTROL_REPLY_STATUS,
@@ -136,148 +322,10 @@ int commands_status(const struct command_line *line)
         if (command_line_has(line, "json"))
             print_status_document(&reply.is.status, stored_bytes(client.directory));
         else
-            print_status_screen(&reply.is.status, stored_bytes(client.directory));
+            print_overview(&reply.is.status, client.directory, until_ms);
+        if (command_line_has(line, "node") && !command_line_has(line, "json"))
+            print_node(&reply.is.status, stored_bytes(client.directory));
     }
-    client_close(&client);
-    return status;
-}
-
-// ---- members ----
-
-static const char *state_text(enum control_state state)
-{
-    static const char *const WORDS[] = {[CONTROL_ALIVE] = "alive",
-                                        [CONTROL_SUSPECT] = "suspect",
-                                        [CONTROL_DEAD] = "dead",
-                                        [CONTROL_LEFT] = "left",
-                                        [CONTROL_UNHEARD] = "unheard"};
-    return WORDS[state];
-}
-
-static struct print_text describe_trouble(const struct control_member *member)
-{
-    if (member->state == CONTROL_SUSPECT || member->state == CONTROL_DEAD)
-        return print_format("silent for %s", print_duration((int64_t)(member->silent_ms / 1000 * 1000)).text);
-    if (member->state == CONTROL_UNHEARD)
-        return print_format("does its agent run?");
-    if (member->isolated)
-        return print_format("isolated");
-    if (member->state == CONTROL_ALIVE && !(member->takes_work && member->clock_trusted))
-        return print_format(member->takes_work ? "clock not trusted" : "takes no work");
-    return (struct print_text){""};
-}
-
-static void add_member(struct grid *grid, const struct control_member *member)
-{
-    static const enum terminal_colour COLOURS[] = {[CONTROL_ALIVE] = TERMINAL_GREEN,
-                                                   [CONTROL_SUSPECT] = TERMINAL_YELLOW,
-                                                   [CONTROL_DEAD] = TERMINAL_RED,
-                                                   [CONTROL_LEFT] = TERMINAL_DIM,
-                                                   [CONTROL_UNHEARD] = TERMINAL_YELLOW};
-    char labels[512] = "";
-    for (size_t i = 0; i < member->labels.count; i++) {
-        size_t used = strlen(labels);
-        snprintf(labels + used, sizeof labels - used, "%s%s=%s", i ? "," : "", member->labels.items[i].key,
-                 member->labels.items[i].value);
-    }
-    grid_add_format(grid, "%s%s", member->name, member->self ? " *" : "");
-    grid_add_colour(grid, state_text(member->state), COLOURS[member->state]);
-    grid_add(grid, member->address[0] ? member->address : "-");
-    grid_add(grid, labels[0] ? labels : "-");
-    grid_add(grid, member->clock_known ? print_duration(member->clock_offset_ms).text : "-");
-    grid_add(grid, confined_text(member->confined));
-    grid_add(grid, member->version[0] ? member->version : "-");
-    grid_add(grid, describe_trouble(member).text);
-}
-
-static json_t *member_document(const struct control_member *member)
-{
-    json_t *object = json_object();
-    json_object_set_new(object, "id", document_hex(&member->node, sizeof member->node));
-    json_object_set_new(object, "name", document_text(member->name));
-    json_object_set_new(object, "state", json_string(state_text(member->state)));
-    json_object_set_new(object, "address", document_text_or_null(member->address));
-    json_object_set_new(object, "labels", document_labels(&member->labels));
-    json_object_set_new(object, "capacity", turn_resources_document(&member->capacity));
-    json_object_set_new(object, "self", json_boolean(member->self));
-    json_object_set_new(object, "clock_offset_ms",
-                        member->clock_known ? json_integer(member->clock_offset_ms) : json_null());
-    json_object_set_new(object, "clock_trusted", json_boolean(member->clock_trusted));
-    json_object_set_new(object, "takes_work", json_boolean(member->takes_work));
-    json_object_set_new(object, "isolated", json_boolean(member->isolated));
-    json_object_set_new(object, "confined", json_string(confined_text(member->confined)));
-    json_object_set_new(object, "version", document_text(member->version));
-    json_object_set_new(object, "generation", document_number(member->generation));
-    json_object_set_new(object, "silent_ms", document_number(member->silent_ms));
-    return object;
-}
-
-static int take_members(struct client *client, struct grid *grid, json_t *items)
-{
-    struct control_reply reply;
-    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
-    while (client_next(client, CONTROL_REPLY_MEMBER, &reply)) {
-        add_member(grid, &reply.is.member);
-        json_array_append_new(items, member_document(&reply.is.member));
-    }
-    return client_end(client);
-}
-
-int commands_members(const struct command_line *line)
-{
-    static const char *const HEADINGS[] = {"NAME",  "STATE",    "ADDRESS", "LABELS",
-                                           "CLOCK", "CONFINED", "VERSION", ""};
-    struct client client = {0};
-    struct grid grid;
-    json_t *items = json_array();
-    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
-    int status = client_open(line, &client);
-    if (status == COMMAND_DONE)
-        status = take_members(&client, &grid, items);
-    if (status == COMMAND_DONE && command_line_has(line, "json"))
-        document_print(json_pack("{s:O}", "items", items));
-    else if (status == COMMAND_DONE)
-        grid_print(&grid, stdout);
-    json_decref(items);
-    grid_deinit(&grid);
-    client_close(&client);
-    return status;
-}
-
-// ---- owner ----
-
-static void print_owner(const struct control_owner *owner)
-{
-    char keepers[512] = "";
-    for (size_t i = 0; i < owner->keeper_count; i++) {
-        size_t used = strlen(keepers);
-        snprintf(keepers + used, sizeof keepers - used, "%s%s", i ? ", " : "", owner->keepers[i]);
-    }
-    print_line("%s is owned by %s; its records are kept by %s", name_short_job(owner->job),
-               owner->owner[0] ? owner->owner : "nobody", keepers[0] ? keepers : "nobody");
-}
-
-int commands_owner(const struct command_line *line)
-{
-    struct client client = {0};
-    struct control_reply reply;
-    char name[NAME_JOB_ROOM];
-    const char *without[CONTROL_NAME_COUNT_MAX];
-    struct control_request request = {.kind = CONTROL_OWNER, .job = name, .names = without};
-    int status = job_view_name(command_line_argument(line, 0), name);
-    while (request.name_count < COUNT_OF(without) &&
-           (without[request.name_count] = command_line_find_nth(line, "without", request.name_count)))
-        request.name_count++;
-    if (status == COMMAND_DONE)
-        status = client_open(line, &client);
-    if (status == COMMAND_DONE)
-        status = client_ask(&client, &request, CONTROL_REPLY_OWNER, &reply);
-    if (status == COMMAND_DONE && command_line_has(line, "json"))
-        document_print(json_pack("{s:o, s:o, s:o}", "job", document_text(name_short_job(reply.is.owner.job)),
-                                 "owner", document_text_or_null(reply.is.owner.owner), "keepers",
-                                 document_texts(reply.is.owner.keepers, reply.is.owner.keeper_count)));
-    else if (status == COMMAND_DONE)
-        print_owner(&reply.is.owner);
     client_close(&client);
     return status;
 }

@@ -1,9 +1,11 @@
 // `why`: what became of one due time, and the story of how.
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/agent/client.h"
 #include "node/cli/agent/job_view.h"
+#include "node/cli/agent/last_run.h"
 #include "node/cli/agent/queues.h"
 #include "node/cli/agent/session.h"
 #include "node/cli/commands.h"
@@ -16,6 +18,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/turn.h"
+#include "node/cli/output/wrap.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/text/phrase.h"
 #include "node/core/calendar/trigger_error.h"
@@ -130,8 +133,9 @@ struct telling {
     struct zone_file zone;               // times are read and shown in it
     char note[JOB_TIME_NOTE_ROOM];       // what was made of the time typed; "": nothing to say
     const struct definition *definition; // NULL: the job is not known
-    bool is_json;
-    bool is_asked; // for a time
+    bool is_json, is_all;
+    struct print_text last_line; // of the output of a run that went wrong
+    bool is_asked;               // for a time
     bool has_why;
     struct control_why why; // texts live until the client sends again
     struct part_rows parts;
@@ -145,6 +149,21 @@ struct telling {
     int64_t last_at_ms;
 };
 
+// Lines of the story are texts that nodes of any version wrote, so they are known by how they begin. Where a
+// due time came to no end of its own, who started and who took over is the very answer.
+static bool is_bookkeeping(const struct telling *telling, const char *what)
+{
+    static const char *const STARTS[] = {
+        "copies ",        "claimed attempt 1 ", "claimed it,",         "the queue goes by ",
+        "is reached at ", "took the job ",      "started, generation "};
+    enum ledger_status status = telling->why.status;
+    bool is_of_nodes = telling->why.is_due && (status == LEDGER_MISSED || status == LEDGER_LOST);
+    for (size_t i = 0; i < (is_of_nodes ? 1 : COUNT_OF(STARTS)); i++)
+        if (strncmp(what, STARTS[i], strlen(STARTS[i])) == 0)
+            return true;
+    return false;
+}
+
 static void take_story(struct telling *telling, const struct control_story *story)
 {
     const struct zone *zone = telling->zone.zone;
@@ -154,6 +173,8 @@ static void take_story(struct telling *telling, const struct control_story *stor
                                         document_text(story->node), "what", document_text(story->what)));
         return;
     }
+    if (!telling->is_all && is_bookkeeping(telling, story->what))
+        return;
     bool is_other_day = telling->last_at_ms && !local_time_same_day(zone, story->at_ms, telling->last_at_ms);
     telling->last_at_ms = story->at_ms;
     grid_add_format(&telling->grid, "%.*s%s", is_other_day ? 15 : 0, local_time_long(zone, story->at_ms).text,
@@ -170,7 +191,7 @@ static bool has_calendar(const struct definition *definition)
 static void print_times_around(const struct telling *telling, const char *asked)
 {
     const struct control_why *why = &telling->why;
-    print_line(
+    wrap_format(
         "%s was not due %s (%s); before that: %s, after that: %s", name_short_job(why->job), asked,
         telling->zone.name,
         why->before_ms ? local_time_short(telling->zone.zone, why->before_ms, telling->now_ms).text : "never",
@@ -191,16 +212,16 @@ static void print_not_due(const struct telling *telling)
     struct buffer waits = {0};
     struct print_text asked = local_time_short(telling->zone.zone, telling->why.due_ms, telling->now_ms);
     if (telling->upstream.is_found) {
-        print_line("%s did not run: %s; %s runs after it ends %s", job, telling->upstream.text, job,
-                   telling->upstream.wanted);
+        wrap_format("%s did not run: %s; %s runs after it ends %s", job, telling->upstream.text, job,
+                    telling->upstream.wanted);
     } else if (is_without_times(telling)) {
-        print_line("nobody here can tell when %s is due", job);
+        wrap_format("nobody here can tell when %s is due", job);
     } else if (has_calendar(telling->definition)) {
         print_times_around(telling, asked.text);
     } else {
         job_view_when(telling->definition, &telling->zone, telling->now_ms, &waits);
-        print_line("%s was not due %s (%s); it has no times of its own: %s", job, asked.text,
-                   telling->zone.name, (const char *)waits.data);
+        wrap_format("%s was not due %s (%s); it has no times of its own: %s", job, asked.text,
+                    telling->zone.name, (const char *)waits.data);
     }
     buffer_deinit(&waits);
 }
@@ -214,26 +235,33 @@ static void print_head(const struct telling *telling)
         terminal_has_colour(stdout) ? terminal_colour_of(why->status) : TERMINAL_PLAIN;
     printf("%s%s%s", terminal_start(colour), ledger_status_text(why->status), terminal_reset(colour));
     bool is_handed = why->node[0] && why->owner[0] && strcmp(why->node, why->owner) != 0;
-    print_line("%s%s%s%s%s%s  (%s, due %s%s%s%s%s)", why->reason[0] ? ": " : "", why->reason,
-               why->node[0] ? ", on " : "", why->node, is_handed ? " for its owner " : "",
-               is_handed ? why->owner : "", name_short_job(why->job), due.text, is_utc ? "" : ", ",
-               is_utc ? "" : telling->zone.name, why->trigger_text[0] ? " by " : "", why->trigger_text);
+    char *text =
+        print_new("%s%s%s%s%s%s  (%s, due %s%s%s%s%s)", why->reason[0] ? ": " : "", why->reason,
+                  why->node[0] ? ", on " : "", why->node, is_handed ? " for its owner " : "",
+                  is_handed ? why->owner : "", name_short_job(why->job), due.text, is_utc ? "" : ", ",
+                  is_utc ? "" : telling->zone.name, why->trigger_text[0] ? " by " : "", why->trigger_text);
+    wrap_print(text, (struct wrap){strlen(ledger_status_text(why->status)), 2, terminal_columns(stdout)},
+               stdout);
+    putchar('\n');
+    free(text);
+    if (telling->last_line.text[0])
+        wrap_line("  > ", telling->last_line.text, 4);
 }
 
 static void print_screen(const struct telling *telling)
 {
     const struct control_why *why = &telling->why;
     if (telling->note[0])
-        print_line("%s", telling->note);
+        wrap_format("%s", telling->note);
     if (why->is_due)
         print_head(telling);
     else
         print_not_due(telling);
     if (!why->is_due && strcmp(why->reason, "it was not due then") != 0)
-        print_line("%s", why->reason);
+        wrap_format("%s", why->reason);
     if (why->is_due && telling->upstream.is_found)
-        print_line("since then: %s; %s runs after it ends %s", telling->upstream.text,
-                   name_short_job(why->job), telling->upstream.wanted);
+        wrap_format("since then: %s; %s runs after it ends %s", telling->upstream.text,
+                    name_short_job(why->job), telling->upstream.wanted);
     part_rows_print(&telling->parts);
     if (telling->parts.count)
         putchar('\n');
@@ -271,6 +299,14 @@ static void print_document(struct telling *telling, const struct control_reply *
     document_print(object);
 }
 
+static void find_last_line(const struct client *client, struct telling *telling)
+{
+    const struct control_why *why = &telling->why;
+    bool has_failed = why->status == LEDGER_FAILED || why->status == LEDGER_TIMEOUT;
+    if (has_failed && why->has_run && !telling->is_json && !telling->parts.count)
+        telling->last_line = last_run_ask_line(client, &why->run, clock_now_ms() + LAST_RUN_PATIENCE_MS);
+}
+
 static void find_turn(const struct client *client, struct telling *telling)
 {
     struct control_why *why = &telling->why;
@@ -305,6 +341,7 @@ static int tell(struct client *client, const struct control_request *request, st
     if (!telling->has_why)
         return client_end(client);
     find_turn(client, telling);
+    find_last_line(client, telling);
     if (telling->why.is_due &&
         (telling->is_asked || why_upstream_came_ms(&telling->upstream) <= telling->why.due_ms))
         telling->upstream.is_found = false;
@@ -357,8 +394,10 @@ static int ask(const struct command_line *line, const char *job, struct telling 
 
 int commands_why(const struct command_line *line)
 {
-    struct telling telling = {
-        .is_json = command_line_has(line, "json"), .story = json_array(), .now_ms = clock_wall_ms()};
+    struct telling telling = {.is_json = command_line_has(line, "json"),
+                              .is_all = command_line_has(line, "all"),
+                              .story = json_array(),
+                              .now_ms = clock_wall_ms()};
     char name[NAME_JOB_ROOM];
     int status = job_view_name(command_line_argument(line, 0), name);
     if (status == COMMAND_DONE)

@@ -8,7 +8,6 @@
 #include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/typed_time.h"
-#include "node/core/calendar/duration.h"
 #include "node/core/calendar/instant.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/io/clock.h"
@@ -28,8 +27,8 @@ static const struct named PLAIN[] = {
 
 // Lists and maps: repeated options, or several under one key.
 static const struct named JOINED[] = {
-    {"cron", "cron"},     {"when", "when"},         {"at", "at"},
-    {"where", "where"},   {"env", "env"},           {"blackout", "blackout"},
+    {"cron", "cron"},     {"daily", "daily"},       {"weekly", "weekly"}, {"when", "when"},
+    {"at", "at"},         {"where", "where"},       {"env", "env"},       {"blackout", "blackout"},
     {"member", "member"}, {"catch-up", "catch_up"}, {"demand", "demand"}};
 
 // Options that are keys of one map, under the key of the first.
@@ -107,7 +106,7 @@ static const char *settle_blackout(const struct command_line *line, const char *
     if (until && from_ms && to_ms && to_ms <= from_ms) // 22:00 until 06:00
         to = settle(&of, until + strlen(" until "), from_ms, &to_ms);
     char written[INSTANT_TEXT_SIZE];
-    if (!until && from_ms && duration_parse(span + strlen(" for "), &length_ms, &error)) {
+    if (!until && from_ms && typed_time_parse_duration(span + strlen(" for "), &length_ms, &error)) {
         instant_print(from_ms + (int64_t)length_ms, written);
         to = written;
     }
@@ -151,30 +150,35 @@ int add_options_pairs(const struct command_line *line, const char *option, struc
     return COMMAND_DONE;
 }
 
+// Is its first option given, or does the job that is changed have it?
+static bool has_lead(const struct command_line *line, const struct job_file_node *before, const char *option)
+{
+    return command_line_has(line, option) || job_file_find(before, option);
+}
+
 static void add_group(const struct command_line *line, const struct group *group, struct arena *arena,
                       struct job_file_node *map)
 {
     struct job_file_node *keys = job_file_map(arena);
-    if (!command_line_has(line, group->parts[0].option))
-        return;
     for (size_t i = 0; i < COUNT_OF(group->parts) && group->parts[i].option; i++) {
         struct job_file_node *list = list_of(line, group->parts[i].option, arena);
         if (list->count)
             job_file_set(arena, keys, group->parts[i].key, list->count == 1 ? list->items[0] : list);
     }
-    job_file_set(arena, map, group->key, keys);
+    if (keys->count)
+        job_file_set(arena, map, group->key, keys);
 }
 
 // An option that only makes sense beside another one.
-static int check_groups(const struct command_line *line)
+static int check_groups(const struct command_line *line, const struct job_file_node *before)
 {
     for (size_t i = 0; i < COUNT_OF(GROUPS); i++) {
         for (size_t k = 1; k < COUNT_OF(GROUPS[i].parts) && GROUPS[i].parts[k].option; k++) {
             const char *option = GROUPS[i].parts[k].option, *lead = GROUPS[i].parts[0].option;
             bool is_shared = strcmp(option, "quiet-for") == 0 || strcmp(option, "throttle") == 0;
-            if (is_shared && (command_line_has(line, "event") || command_line_has(line, "file")))
+            if (is_shared && (has_lead(line, before, "event") || has_lead(line, before, "file")))
                 continue;
-            if (command_line_has(line, option) && !command_line_has(line, lead))
+            if (command_line_has(line, option) && !has_lead(line, before, lead))
                 return print_usage("--%s goes with --%s%s, which is missing", option, lead,
                                    is_shared ? " or --file" : "");
         }
@@ -214,14 +218,15 @@ static int add_shards(const struct command_line *line, struct arena *arena, stru
     return COMMAND_DONE;
 }
 
-static int add_command(const struct command_line *line, struct arena *arena, struct job_file_node *map)
+static int add_command(const struct command_line *line, bool is_needed, struct arena *arena,
+                       struct job_file_node *map)
 {
     bool has_shell = command_line_has(line, "shell");
     if (has_shell && line->has_rest)
         return print_usage("--shell and a command behind `--` together; choose one");
-    if (!has_shell && !line->rest_count)
+    if (!has_shell && !line->rest_count && (is_needed || line->has_rest))
         return print_usage("no command: write it behind `--`, or a line for the shell with --shell \"...\"");
-    if (has_shell)
+    if (!line->rest_count)
         return COMMAND_DONE;
     struct job_file_node *run = job_file_list(arena);
     for (size_t i = 0; i < line->rest_count; i++)
@@ -230,9 +235,10 @@ static int add_command(const struct command_line *line, struct arena *arena, str
     return COMMAND_DONE;
 }
 
-int add_options_read(const struct command_line *line, struct arena *arena, struct job_file_node *map)
+int add_options_read(const struct command_line *line, const struct job_file_node *before, struct arena *arena,
+                     struct job_file_node *map)
 {
-    static const char *const LISTS[] = {"cron", "at", "blackout", "member"};
+    static const char *const LISTS[] = {"cron", "daily", "weekly", "at", "blackout", "member"};
     arena->ceiling = SIZE_MAX; // the size of argv bounds it
     for (size_t i = 0; i < COUNT_OF(PLAIN); i++) {
         bool is_flag = strcmp(PLAIN[i].option, "boot") == 0;
@@ -253,9 +259,10 @@ int add_options_read(const struct command_line *line, struct arena *arena, struc
         if (command_line_has(line, LISTS[i]))
             job_file_set(arena, map, LISTS[i], list_of(line, LISTS[i], arena));
     for (size_t i = 0; i < COUNT_OF(GROUPS); i++)
-        add_group(line, &GROUPS[i], arena, map);
+        if (has_lead(line, before, GROUPS[i].key))
+            add_group(line, &GROUPS[i], arena, map);
     add_catch_up(line, arena, map);
-    int status = check_groups(line);
+    int status = check_groups(line, before);
     if (status == COMMAND_DONE)
         status = add_shards(line, arena, map);
     if (status == COMMAND_DONE)
@@ -266,7 +273,32 @@ int add_options_read(const struct command_line *line, struct arena *arena, struc
         status = add_options_pairs(line, "env", arena, map);
     if (status == COMMAND_DONE)
         status = add_options_pairs(line, "demand", arena, map);
-    return status == COMMAND_DONE ? add_command(line, arena, map) : status;
+    return status == COMMAND_DONE ? add_command(line, !before, arena, map) : status;
+}
+
+static const char *find_key(const struct named *names, size_t count, const char *option)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(names[i].option, option) == 0)
+            return names[i].key;
+    return NULL;
+}
+
+struct add_options_key add_options_key_of(const char *option)
+{
+    static const struct named OTHERS[] = {{"shards", "spread"}};
+    for (size_t i = 0; i < COUNT_OF(GROUPS); i++)
+        for (size_t k = 0; k < COUNT_OF(GROUPS[i].parts) && GROUPS[i].parts[k].option; k++)
+            if (strcmp(GROUPS[i].parts[k].option, option) == 0)
+                return (struct add_options_key){GROUPS[i].key, k ? GROUPS[i].parts[k].key : NULL};
+    for (size_t i = 0; i < job_plain_count(); i++)
+        if (strcmp(job_plain_get(i)->option, option) == 0)
+            return (struct add_options_key){job_plain_get(i)->key, NULL};
+    if (strcmp(option, "catch-up-spread") == 0)
+        return (struct add_options_key){"catch_up", "spread"};
+    const char *key = find_key(PLAIN, COUNT_OF(PLAIN), option);
+    key = key ? key : find_key(JOINED, COUNT_OF(JOINED), option);
+    return (struct add_options_key){key ? key : find_key(OTHERS, COUNT_OF(OTHERS), option), NULL};
 }
 
 // The option for a key of a job file; NULL: none.

@@ -8,13 +8,20 @@
 #include "node/cli/command_line.h"
 #include "node/cli/job/job_file.h"
 
-// Fills the map of one job. A command_status, said on stderr.
-int add_options_read(const struct command_line *line, struct arena *arena,
+// Fills the map of one job. With the map that it had `before` (else NULL), what the options leave out is not
+// missed. A command_status, said on stderr.
+int add_options_read(const struct command_line *line, const struct job_file_node *before, struct arena *arena,
                      struct job_file_node *map) WARN_UNUSED;
 
 // Every --OPTION K=V as a map under the key `option`, where there is one. A command_status, said on stderr.
 int add_options_pairs(const struct command_line *line, const char *option, struct arena *arena,
                       struct job_file_node *map) WARN_UNUSED;
+
+struct add_options_key {
+    const char *key;  // of a job; NULL: it is no option of one
+    const char *part; // in the map under that key; NULL: it stands for the whole
+};
+struct add_options_key add_options_key_of(const char *option);
 
 // Says what the schema refuses; returns COMMAND_USAGE.
 int add_options_refuse(const struct job_file_error *error);

@@ -6,7 +6,7 @@ void job_change_keep_anchors(struct job_schema_job *job, const struct definition
     for (size_t i = 0; base && i < job->definition.trigger_count && i < base->trigger_count; i++) {
         bool is_written = job->anchored >> i & 1;
         if (is_written || triggers[i].kind != DEFINITION_EVERY ||
-            base->triggers[i].kind != DEFINITION_EVERY ||
+            base->triggers[i].kind != DEFINITION_EVERY || base->triggers[i].from_end ||
             triggers[i].period_ms != base->triggers[i].period_ms)
             continue;
         triggers[i].anchor_ms = base->triggers[i].anchor_ms;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/cli/job/job_daily.h"
 #include "node/cli/job/job_plain.h"
 #include "node/cli/job/job_reading.h"
 #include "node/cli/job/job_spread.h"
@@ -323,6 +324,8 @@ static const struct {
 } KEYS[] = {
     {"zone", .read = read_zone},
     {"cron", .read = job_trigger_cron, .is_own = true, .is_each = true},
+    {"daily", .read = job_daily_read, .is_own = true, .is_each = true},
+    {"weekly", .read = job_daily_read_weekly, .is_own = true, .is_each = true},
     {"every", .read = job_trigger_every, .is_own = true, .is_each = true},
     {"at", .read = job_trigger_at, .is_own = true},
     {"expires", .read = job_trigger_expires, .is_own = true},
@@ -353,7 +356,7 @@ static const struct {
 
 static bool check_keys(const struct job_value *value, const struct job_file_node *map, bool are_defaults)
 {
-    const char *names[80];
+    const char *names[96];
     size_t count = 0;
     assert(COUNT_OF(KEYS) + job_plain_count() <= COUNT_OF(names));
     for (size_t i = 0; i < COUNT_OF(KEYS); i++)
@@ -418,7 +421,8 @@ static bool check_triggers(struct job_reading *reading, const struct job_file_no
     struct preview_error error;
     if (reading->definition->trigger_count == 0)
         return job_reading_refuse(
-            reading, map, "no trigger: say when with cron, every, at, event, file, after, boot or member");
+            reading, map,
+            "no trigger: say when with cron, daily, weekly, every, at, event, file, after, boot or member");
     int outcome = preview_open_definition(reading->definition, NULL, &preview, &error);
     if (outcome == 0) {
         preview_close(&preview);

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crdt/stamp.h"
+#include "node/cli/nearest.h"
 #include "node/core/calendar/ascii.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/shorthand.h"
@@ -10,6 +12,7 @@
 #include "node/core/cause/news.h"
 
 enum {
+    SIGNING_MS = 30 * 1000, // from reading a job to signing it
     PHASE_SPAN_MS = 60 * 1000,
     PHASE_STEP_MS = 10, // a few that are due together share their wake-ups, which are a fifth of a run's cost
 };
@@ -44,15 +47,36 @@ bool job_trigger_refuse(struct job_reading *reading, struct job_file_place place
     return job_file_refuse(reading->value.error, place, "%s", error->text);
 }
 
+static int64_t phase_ms(const struct definition *definition, uint64_t period_ms)
+{
+    static const struct node_id everywhere; // the same on all nodes
+    char job[NAME_JOB_ROOM];
+    name_join_job(definition->namespace_name, definition->name, job);
+    return due_offset_ms(MIN_OF(period_ms, PHASE_SPAN_MS), job, &everywhere) / PHASE_STEP_MS * PHASE_STEP_MS;
+}
+
 // Nobody wrote an anchor: the period counts from now, less what the job's name decides. So the jobs of one
 // file do not all start at the same instant, and none waits for longer than its period.
 static int64_t choose_anchor_ms(const struct job_reading *reading, uint64_t period_ms)
 {
-    static const struct node_id everywhere; // the same on all nodes
-    char job[NAME_JOB_ROOM];
-    name_join_job(reading->definition->namespace_name, reading->definition->name, job);
-    int64_t offset_ms = due_offset_ms(MIN_OF(period_ms, PHASE_SPAN_MS), job, &everywhere);
-    return reading->context->now_ms / 1000 * 1000 - offset_ms / PHASE_STEP_MS * PHASE_STEP_MS;
+    return reading->context->now_ms / 1000 * 1000 - phase_ms(reading->definition, period_ms);
+}
+
+bool job_trigger_has_chosen_anchor(const struct definition *definition,
+                                   const struct definition_trigger *trigger)
+{
+    int64_t read_ms = trigger->anchor_ms + phase_ms(definition, trigger->period_ms);
+    int64_t until_signed_ms = stamp_wall_ms(definition->since) - read_ms;
+    return !trigger->from_end && read_ms % 1000 == 0 && until_signed_ms >= 0 && until_signed_ms < SIGNING_MS;
+}
+
+// One word is never an expression, but may be a shorthand without its mark.
+static bool check_mark(struct job_reading *reading, const struct job_file_node *node)
+{
+    static const char *const WORDS[] = {"hourly",  "daily",  "midnight", "weekly",
+                                        "monthly", "yearly", "annually", "reboot"};
+    const char *meant = node->text[0] == '@' ? NULL : nearest_find(node->text, WORDS, COUNT_OF(WORDS));
+    return !meant || job_reading_refuse(reading, node, "`%s`: did you mean @%s?", node->text, meant);
 }
 
 // "@every 5m" and "@reboot" stand where an expression does and are triggers of other kinds.
@@ -60,7 +84,8 @@ bool job_trigger_cron(struct job_reading *reading, const struct job_file_node *n
 {
     struct definition_trigger trigger = {.kind = DEFINITION_CRON};
     struct trigger_error error;
-    if (!job_value_text(&reading->value, node, LIMIT_CRON_SIZE_MAX, &trigger.expression))
+    if (!job_value_text(&reading->value, node, LIMIT_CRON_SIZE_MAX, &trigger.expression) ||
+        !check_mark(reading, node))
         return false;
     // A block of YAML brings the end of its line along.
     trigger.expression = arena_text(reading->value.arena,

@@ -10,6 +10,9 @@ job_reading_key job_trigger_cron, job_trigger_every, job_trigger_at, job_trigger
 // Refuses a trigger at the column that its parser names. Options have no lines, so there it is spelled out.
 bool job_trigger_refuse(struct job_reading *reading, struct job_file_place place,
                         const struct trigger_error *error);
+// Of an `every` that is signed: is its anchor the one that is chosen where nobody writes one?
+bool job_trigger_has_chosen_anchor(const struct definition *definition,
+                                   const struct definition_trigger *trigger);
 // The key that stands for a kind: "cron".
 const char *job_trigger_name(enum definition_trigger_kind kind);
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "node/cli/nearest.h"
-#include "node/core/calendar/duration.h"
+#include "node/cli/output/typed_time.h"
 
 bool job_value_is(const struct job_value *reader, const struct job_file_node *node, enum job_file_kind kind,
                   const char *what)
@@ -96,7 +96,7 @@ bool job_value_duration(const struct job_value *reader, const struct job_file_no
     struct trigger_error error;
     if (!job_value_text(reader, node, LIMIT_TEXT_SIZE_MAX, &text))
         return false;
-    if (!duration_parse(text, ret_ms, &error))
+    if (!typed_time_parse_duration(text, ret_ms, &error))
         return job_value_refuse(reader, node, &error);
     return *ret_ms > 0 || job_file_refuse(reader->error, node->place,
                                           "`%.40s`: no time at all; write a duration like 90s or 5m", text);
@@ -285,9 +285,9 @@ bool job_value_check_keys(const struct job_value *reader, const struct job_file_
         const char *near = nearest_find(key, known, count);
         if (near)
             return job_file_refuse(reader->error, map->entries[i].place,
-                                   "this version does not know `%.60s`; did you mean `%s`?", key, near);
+                                   "there is no key `%.60s`; did you mean `%s`?", key, near);
         return job_file_refuse(reader->error, map->entries[i].place,
-                               "this version does not know `%.60s`; take it out, or install one that does",
+                               "this version does not know `%.60s`; `katydid help apply` lists the keys",
                                key);
     }
     return true;

@@ -11,12 +11,18 @@
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/duration.h"
 
+#define NO_ANCHOR INT64_MIN
+
 // ---- when: triggers, zone and what bends due times ----
 
 static void add_period(struct buffer *out, const struct definition_trigger *trigger)
 {
     char text[DURATION_TEXT_SIZE];
     duration_print(trigger->period_ms, text);
+    if (!trigger->from_end && trigger->anchor_ms == NO_ANCHOR) {
+        yaml_writer_value(out, text);
+        return;
+    }
     buffer_add_text(out, "{period: ");
     yaml_writer_value(out, text);
     buffer_add_text(out, trigger->from_end ? ", from: end" : ", anchor: ");
@@ -341,6 +347,21 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
     add_group(out, &definition->group);
     add_retry(out, definition);
     add_keep(out, definition);
+}
+
+void job_yaml_print_brief(const struct definition *definition, const char *name, struct buffer *out)
+{
+    struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX];
+    struct definition brief = *definition;
+    brief.triggers = triggers;
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        triggers[i] = definition->triggers[i];
+        // Where due times are counted, they have to stay the same ones.
+        if (triggers[i].kind == DEFINITION_EVERY && !definition->due_count &&
+            job_trigger_has_chosen_anchor(definition, &triggers[i]))
+            triggers[i].anchor_ms = NO_ANCHOR;
+    }
+    job_yaml_print(&brief, name, out);
 }
 
 void job_yaml_print_file(struct bytes jobs, bool has_jobs)

@@ -6,6 +6,9 @@
 
 // Appends "name:" and the keys below it, indented by two blanks. `name` is as it shall stand there.
 void job_yaml_print(const struct definition *definition, const char *name, struct buffer *out);
+// The same of a signed job, without the anchors of `every` that nobody wrote: applied where the job is, it
+// keeps them; elsewhere it counts from then.
+void job_yaml_print_brief(const struct definition *definition, const char *name, struct buffer *out);
 // Writes a whole job file to stdout, of what was appended so.
 void job_yaml_print_file(struct bytes jobs, bool has_jobs);
 

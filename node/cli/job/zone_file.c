@@ -11,6 +11,7 @@
 #include "node/io/file.h"
 #include "node/io/zone_source.h"
 #include "proto/limits.h"
+#include "proto/typo.h"
 
 #define ZONE_DIRECTORY "/usr/share/zoneinfo"
 #define LOCAL_FILE     "/etc/localtime"
@@ -34,13 +35,32 @@ static int read_all(const char *name, struct buffer *out)
     return error;
 }
 
+// By its whole name or by its city, from the table that comes with the zones.
+static struct typo_hint guess(const char *name)
+{
+    struct typo whole = {.typed = name}, city = {.typed = name};
+    char line[512], zone[TYPO_WORD_SIZE_MAX + 1];
+    FILE *table = fopen(ZONE_DIRECTORY "/zone.tab", "re");
+    while (table && fgets(line, sizeof line, table)) {
+        if (line[0] == '#' || sscanf(line, "%*s %*s %40s", zone) != 1 || !strchr(zone, '/'))
+            continue;
+        const struct typo before = city;
+        typo_offer(strchr(name, '/') ? &whole : &city, strchr(name, '/') ? zone : strrchr(zone, '/') + 1);
+        if (strcmp(before.meant, city.meant) != 0)
+            memcpy(whole.meant, zone, sizeof zone);
+    }
+    if (table)
+        fclose(table);
+    return typo_hint(&whole, "see " ZONE_DIRECTORY " or write UTC");
+}
+
 static bool refuse(const char *name, int error, int outcome, char ret_why[ZONE_FILE_WHY_ROOM])
 {
     if (error != -ENOENT && error != -ENOTDIR && error != -EISDIR)
         snprintf(ret_why, ZONE_FILE_WHY_ROOM, "%s/%s: %s", ZONE_DIRECTORY, name,
                  error ? strerror(-error) : zone_outcome_text(outcome));
     else if (access(ZONE_DIRECTORY "/Europe/Berlin", F_OK) == 0)
-        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "unknown time zone here; see " ZONE_DIRECTORY " or write UTC");
+        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "unknown time zone here; %s", guess(name).text);
     else
         snprintf(ret_why, ZONE_FILE_WHY_ROOM,
                  "this machine knows no time zones; install tzdata, or write UTC");

@@ -1,14 +1,29 @@
 #include "node/cli/output/grid.h"
 
 #include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/output/wrap.h"
+
+enum {
+    GAP_WIDTH = 2,
+    CUT_WIDTH_MIN = 14,
+    BESIDE_WIDTH_MIN = 32, // with less room a sentence that does not fit goes below its row
+    BELOW_INDENT = 2,
+};
+
+#define CUT_MARK "..."
 
 void grid_init(struct grid *grid, const char *const *headings, size_t column_count)
 {
     assert(column_count <= GRID_COLUMN_COUNT_MAX);
     *grid = (struct grid){.column_count = column_count};
     for (size_t i = 0; i < column_count; i++) {
-        grid->is_right[i] = headings[i][0] == '>';
-        grid_add_colour(grid, headings[i] + grid->is_right[i], TERMINAL_BOLD);
+        size_t marks = strspn(headings[i], ">~?");
+        grid->is_right[i] = memchr(headings[i], '>', marks);
+        grid->may_cut[i] = memchr(headings[i], '~', marks);
+        grid->may_drop[i] = memchr(headings[i], '?', marks);
+        grid_add_colour(grid, headings[i] + marks, TERMINAL_BOLD);
     }
 }
 
@@ -31,14 +46,6 @@ void grid_add_colour(struct grid *grid, const char *text, enum terminal_colour c
     fill(APPEND(grid->cells, grid->cell_count, grid->cell_capacity), text, colour);
 }
 
-void grid_replace(struct grid *grid, size_t row, size_t column, const char *text, enum terminal_colour colour)
-{
-    size_t index = (row + 1) * grid->column_count + column;
-    assert(index < grid->cell_count);
-    free(grid->cells[index].text);
-    fill(&grid->cells[index], text, colour);
-}
-
 void grid_add(struct grid *grid, const char *text)
 {
     grid_add_colour(grid, text, TERMINAL_PLAIN);
@@ -56,48 +63,127 @@ size_t grid_row_count(const struct grid *grid)
     return grid->cell_count / grid->column_count - 1;
 }
 
+static int compare_rows(const void *a, const void *b)
+{
+    return strcmp(((const struct grid_cell *)a)->text, ((const struct grid_cell *)b)->text);
+}
+
+void grid_sort(struct grid *grid)
+{
+    qsort(grid->cells + grid->column_count, grid_row_count(grid), grid->column_count * sizeof *grid->cells,
+          compare_rows);
+}
+
+struct layout {
+    size_t widths[GRID_COLUMN_COUNT_MAX]; // 0: left out
+    size_t width;                         // of a line
+    bool has_colour;
+    FILE *out;
+};
+
+// Of all columns but the last, each with its gap.
+static size_t front_width(const struct grid *grid, const size_t *widths)
+{
+    size_t total = 0;
+    for (size_t i = 0; i + 1 < grid->column_count; i++)
+        total += widths[i] ? widths[i] + GAP_WIDTH : 0;
+    return total;
+}
+
+// The widest of those that may give way first. False: that is not enough, and nothing was changed.
+static bool cut_to_fit(const struct grid *grid, struct layout *layout, size_t room)
+{
+    struct layout cut = *layout;
+    while (front_width(grid, cut.widths) > room) {
+        size_t *widest = NULL;
+        for (size_t i = 0; i + 1 < grid->column_count; i++)
+            if (grid->may_cut[i] && cut.widths[i] > (widest ? *widest : CUT_WIDTH_MIN))
+                widest = &cut.widths[i];
+        if (!widest)
+            return false;
+        --*widest;
+    }
+    *layout = cut;
+    return true;
+}
+
+static void fit(const struct grid *grid, struct layout *layout)
+{
+    size_t last = grid->column_count - 1, heading = grid->cells[last].width;
+    size_t room = heading ? layout->width - heading : layout->width + GAP_WIDTH;
+    for (size_t i = last; !cut_to_fit(grid, layout, room) && i > 0; i--)
+        if (grid->may_drop[i - 1])
+            layout->widths[i - 1] = 0;
+}
+
 static void print_blanks(size_t count, FILE *out)
 {
     while (count--)
         putc_unlocked(' ', out);
 }
 
-static void print_cell(const struct grid_cell *cell, enum terminal_colour colour, size_t padding,
-                       bool is_right, FILE *out)
+// Returns the columns it took.
+static size_t print_cell(const struct layout *layout, const struct grid_cell *cell, size_t width)
 {
-    print_blanks(is_right ? padding : 0, out);
-    if (colour == TERMINAL_PLAIN)
-        fputs(cell->text, out);
-    else
-        fprintf(out, "%s%s%s", terminal_start(colour), cell->text, terminal_reset(colour));
-    print_blanks(is_right ? 0 : padding, out);
+    enum terminal_colour colour = layout->has_colour ? cell->colour : TERMINAL_PLAIN;
+    bool is_cut = cell->width > width;
+    size_t size = is_cut ? terminal_fitting_size(cell->text, width - strlen(CUT_MARK)) : strlen(cell->text);
+    fputs(terminal_start(colour), layout->out);
+    fwrite(cell->text, 1, size, layout->out);
+    fputs(is_cut ? CUT_MARK : "", layout->out);
+    fputs(terminal_reset(colour), layout->out);
+    return is_cut ? terminal_width(cell->text) - terminal_width(cell->text + size) + strlen(CUT_MARK)
+                  : cell->width;
 }
 
-// Whether the row goes on: blanks at the end of a line are noise.
-static bool has_text_behind(const struct grid *grid, size_t index)
+static void print_last(const struct grid *grid, const struct layout *layout, const struct grid_cell *cell,
+                       size_t column)
 {
-    for (size_t i = index + 1; i % grid->column_count != 0; i++) {
-        if (grid->cells[i].text[0])
-            return true;
+    enum terminal_colour colour = layout->has_colour ? cell->colour : TERMINAL_PLAIN;
+    size_t start = front_width(grid, layout->widths), room = layout->width - MIN_OF(start, layout->width);
+    bool is_heading = cell < grid->cells + grid->column_count;
+    if (!is_heading && (grid->is_last_below || (cell->width > room && room < BESIDE_WIDTH_MIN))) {
+        putc('\n', layout->out);
+        column = 0;
+        start = BELOW_INDENT;
     }
-    return false;
+    print_blanks(start - column, layout->out);
+    fputs(terminal_start(colour), layout->out);
+    wrap_print(cell->text, (struct wrap){start, start, layout->width}, layout->out);
+    fputs(terminal_reset(colour), layout->out);
+}
+
+// Blanks are written only where something follows them.
+static void print_row(const struct grid *grid, const struct layout *layout, const struct grid_cell *cells)
+{
+    size_t last = grid->column_count - 1, column = 0, start = 0;
+    for (size_t i = 0; i < last; i++) {
+        size_t width = layout->widths[i];
+        if (i == 0 && cells[i].width > width) { // a name is there to be typed
+            print_cell(layout, &cells[i], cells[i].width);
+            putc('\n', layout->out);
+        } else if (width && cells[i].text[0]) {
+            size_t at = start + (grid->is_right[i] ? width - MIN_OF(cells[i].width, width) : 0);
+            print_blanks(at - column, layout->out);
+            column = at + print_cell(layout, &cells[i], width);
+        }
+        start += width ? width + GAP_WIDTH : 0;
+    }
+    if (cells[last].text[0])
+        print_last(grid, layout, &cells[last], column);
+    putc('\n', layout->out);
 }
 
 void grid_print(const struct grid *grid, FILE *out)
 {
-    size_t widths[GRID_COLUMN_COUNT_MAX] = {0};
-    bool has_colour = terminal_has_colour(out);
-    for (size_t i = 0; i < grid->cell_count; i++)
-        widths[i % grid->column_count] = MAX_OF(widths[i % grid->column_count], grid->cells[i].width);
+    struct layout layout = {
+        .width = terminal_columns(out), .has_colour = terminal_has_colour(out), .out = out};
     for (size_t i = 0; i < grid->cell_count; i++) {
-        size_t column = i % grid->column_count;
-        bool is_last = column + 1 == grid->column_count;
-        bool is_end = is_last || !has_text_behind(grid, i);
-        const struct grid_cell *cell = &grid->cells[i];
-        size_t padding = is_end && !grid->is_right[column] ? 0 : widths[column] - cell->width;
-        print_cell(cell, has_colour ? cell->colour : TERMINAL_PLAIN, padding, grid->is_right[column], out);
-        fputs(is_end ? "\n" : "  ", out);
-        if (is_end)
-            i += grid->column_count - 1 - column;
+        size_t *width = &layout.widths[i % grid->column_count];
+        *width = MAX_OF(*width, grid->cells[i].width);
     }
+    if (layout.width != SIZE_MAX)
+        fit(grid, &layout);
+    for (size_t i = 0; i < grid->cell_count; i += grid->column_count)
+        print_row(grid, &layout, &grid->cells[i]);
 }

@@ -15,19 +15,7 @@ void page_deinit(struct page *page)
 // Drops whole characters from the end of an escaped text until it has room for the mark, and sets that.
 static void cut(char *text, size_t width)
 {
-    size_t size = 0;
-    for (struct bytes rest = bytes_of_text(text); rest.size;) {
-        uint32_t character;
-        size_t next = size + MAX_OF(terminal_decode(rest, &character), (size_t)1);
-        char behind = text[next];
-        text[next] = 0;
-        bool fits = terminal_width(text) < width;
-        text[next] = behind;
-        if (!fits)
-            break;
-        rest = bytes_of(rest.data + (next - size), rest.size - (next - size));
-        size = next;
-    }
+    size_t size = terminal_fitting_size(text, width - 1);
     text[size] = '>';
     text[size + 1] = 0;
 }

@@ -1,6 +1,7 @@
 #include "node/cli/output/part_rows.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/cli/output/grid.h"
 #include "node/cli/output/print.h"
@@ -16,6 +17,17 @@ void part_rows_add(struct part_rows *parts, const struct control_run *row)
     kept->reason = arena_text(&parts->texts, bytes_of_text(row->reason));
     kept->part_text = arena_text(&parts->texts, bytes_of_text(row->part_text));
     kept->job = kept->owner = kept->trigger_text = "";
+}
+
+static int compare_nodes(const void *a, const void *b)
+{
+    return strcmp(((const struct control_run *)a)->node, ((const struct control_run *)b)->node);
+}
+
+void part_rows_sort(struct part_rows *parts)
+{
+    if (parts->count)
+        qsort(parts->rows, parts->count, sizeof *parts->rows, compare_nodes);
 }
 
 void part_rows_deinit(struct part_rows *parts)

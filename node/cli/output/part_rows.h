@@ -12,6 +12,7 @@ struct part_rows {            // zeroed at first
 };
 
 void part_rows_add(struct part_rows *parts, const struct control_run *row);
+void part_rows_sort(struct part_rows *parts); // by the names of their nodes
 void part_rows_deinit(struct part_rows *parts);
 
 void part_rows_print(const struct part_rows *parts); // a table; without parts nothing

@@ -119,11 +119,18 @@ struct print_text print_duration(int64_t ms)
 
 struct print_text print_relative(int64_t at_ms, int64_t now_ms)
 {
+    static const struct {
+        char letter;
+        int64_t ms;
+    } UNITS[] = {{'s', 1000}, {'m', 60 * 1000}, {'h', 3600 * 1000}, {'d', 24 * 3600 * 1000}};
     int64_t distance_ms = llabs(at_ms - now_ms);
-    struct print_text span = print_duration((distance_ms + 500) / 1000 * 1000);
+    size_t unit = 0;
     if (distance_ms < 1000)
         return print_format("now");
-    return print_format(at_ms > now_ms ? "in %s" : "%s ago", span.text);
+    while (unit + 1 < COUNT_OF(UNITS) && distance_ms + UNITS[unit].ms / 2 >= 2 * UNITS[unit + 1].ms)
+        unit++;
+    long long count = (distance_ms + UNITS[unit].ms / 2) / UNITS[unit].ms;
+    return print_format(at_ms > now_ms ? "in %lld%c" : "%lld%c ago", count, UNITS[unit].letter);
 }
 
 struct print_text print_size(uint64_t size_bytes)
@@ -144,4 +151,11 @@ struct print_text print_hex(const void *id, size_t size)
     assert(2 * size < sizeof hex.text);
     hex_encode(id, size, hex.text);
     return hex;
+}
+
+const char *print_confined(enum member_confined confined)
+{
+    static const char *const WORDS[] = {
+        [MEMBER_CONFINED_NO] = "no", [MEMBER_CONFINED_PARTLY] = "partly", [MEMBER_CONFINED_FULL] = "full"};
+    return WORDS[confined];
 }

@@ -7,6 +7,7 @@
 
 #include "node/cli/command.h"
 #include "proto/bytes.h"
+#include "proto/member.h"
 
 enum { PRINT_ROOM = 128 };
 
@@ -34,9 +35,11 @@ char *print_new(const char *format, ...) PRINTF_LIKE(1, 2);                // fr
 void print_append(struct buffer *out, const char *format, ...)
     PRINTF_LIKE(2, 3); // at most 2 KiB, without its end
 
-struct print_text print_duration(int64_t ms);                    // "2 ms", "8.1s", "3m40s", "2h05m", "3d4h"
-struct print_text print_relative(int64_t at_ms, int64_t now_ms); // "in 3m40s", "8.1s ago", "now"
-struct print_text print_size(uint64_t size_bytes);               // "512 B", "1.4 MiB"
+struct print_text print_duration(int64_t ms); // "2 ms", "8.1s", "3m40s", "2h05m", "3d4h"
+// "in 90s", "26h ago", "in 2d", "now": rounded, in the largest unit of which there are two.
+struct print_text print_relative(int64_t at_ms, int64_t now_ms);
+struct print_text print_size(uint64_t size_bytes); // "512 B", "1.4 MiB"
 struct print_text print_hex(const void *id, size_t size);
+const char *print_confined(enum member_confined confined);
 
 #endif

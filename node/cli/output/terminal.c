@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "proto/name.h"
@@ -108,22 +109,45 @@ char *terminal_escape_text(const char *text)
     return (char *)out.data;
 }
 
+// Takes the first character off; returns its columns.
+static size_t take_character(struct bytes *rest)
+{
+    uint32_t character = 0;
+    size_t size = terminal_decode(*rest, &character), taken = MAX_OF(size, (size_t)1);
+    *rest = bytes_of(rest->data + taken, rest->size - taken);
+    if (size && is_within(character, NARROWEST, COUNT_OF(NARROWEST)))
+        return 0;
+    return size && is_within(character, WIDE, COUNT_OF(WIDE)) ? 2 : 1;
+}
+
 size_t terminal_width(const char *text)
 {
     struct bytes rest = bytes_of_text(text);
     size_t width = plain_size(rest);
     rest = bytes_of(rest.data + width, rest.size - width);
-    while (rest.size) {
-        uint32_t character = 0;
-        size_t size = terminal_decode(rest, &character);
-        if (size == 0)
-            width++;
-        else if (!is_within(character, NARROWEST, COUNT_OF(NARROWEST)))
-            width += is_within(character, WIDE, COUNT_OF(WIDE)) ? 2 : 1;
-        size = MAX_OF(size, (size_t)1);
-        rest = bytes_of(rest.data + size, rest.size - size);
-    }
+    while (rest.size)
+        width += take_character(&rest);
     return width;
+}
+
+size_t terminal_fitting_size(const char *text, size_t width)
+{
+    struct bytes rest = bytes_of_text(text);
+    size_t whole = rest.size, size = 0;
+    for (size_t used = 0; rest.size && (used += take_character(&rest)) <= width;)
+        size = whole - rest.size;
+    return size;
+}
+
+size_t terminal_columns(FILE *stream)
+{
+    const size_t least = 40; // below it nothing can be made to fit
+    const char *chosen = getenv("COLUMNS");
+    long columns = chosen ? strtol(chosen, NULL, 10) : 0;
+    struct winsize size;
+    if (columns <= 0 && ioctl(fileno(stream), TIOCGWINSZ, &size) == 0)
+        columns = size.ws_col ? size.ws_col : 80;
+    return columns > 0 ? MAX_OF((size_t)columns, least) : SIZE_MAX;
 }
 
 bool terminal_has_colour(FILE *stream)

@@ -35,8 +35,15 @@ char *terminal_escape_text(const char *text);
 // Columns of valid or invalid UTF-8 as terminal_escape leaves it.
 size_t terminal_width(const char *text);
 
+// The size in bytes of the longest beginning that takes at most so many columns.
+size_t terminal_fitting_size(const char *text, size_t width);
+
 // Decodes one character. Returns its size in bytes, or 0 when the bytes are no valid UTF-8.
 size_t terminal_decode(struct bytes text, uint32_t *ret_character);
+
+// How wide lines may be: $COLUMNS, else as wide as the terminal. SIZE_MAX for a pipe or a file, which get
+// all.
+size_t terminal_columns(FILE *stream);
 
 // True when `stream` is a terminal and neither NO_COLOR nor TERM=dumb speaks against it.
 bool terminal_has_colour(FILE *stream);

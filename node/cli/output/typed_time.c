@@ -10,8 +10,7 @@
 #include "node/core/calendar/instant.h"
 #include "proto/limits.h"
 
-// "2:30", "02:30" or "02:30:15".
-static bool parse_clock(const char *text, int64_t *ret_second)
+bool typed_time_parse_clock(const char *text, int64_t *ret_second)
 {
     unsigned hour, minute, second = 0;
     int used = 0;
@@ -31,8 +30,7 @@ static bool parse_clock(const char *text, int64_t *ret_second)
     return true;
 }
 
-// "sun" or "sunday": 0 ... 6, else -1. `size` is the word's.
-static int find_weekday(const char *word, size_t size)
+int typed_time_find_weekday(const char *word, size_t size)
 {
     static const char *const NAMES[] = {"sunday",   "monday", "tuesday", "wednesday",
                                         "thursday", "friday", "saturday"};
@@ -76,15 +74,15 @@ static bool parse_day(const char *text, const struct typed_time_context *context
     int64_t second, day = today(context);
     size_t word = strcspn(text, " ");
     const char *clock = text + word + strspn(text + word, " ");
-    if (parse_clock(text, &second)) {
+    if (typed_time_parse_clock(text, &second)) {
         *ret = nearest(context, day, 1, second);
         return true;
     }
     if (*clock == '\0')
         second = 0;
-    else if (!parse_clock(clock, &second))
+    else if (!typed_time_parse_clock(clock, &second))
         return false;
-    int weekday = *clock ? find_weekday(text, word) : -1;
+    int weekday = *clock ? typed_time_find_weekday(text, word) : -1;
     if (weekday >= 0) {
         int back = (calendar_weekday_of(day) - weekday + 7) % 7;
         bool is_past = context->direction == TYPED_TIME_PAST;
@@ -102,6 +100,46 @@ static bool parse_day(const char *text, const struct typed_time_context *context
         }
     }
     return false;
+}
+
+// The letters for a unit of `size` letters as people say it; NULL: it is none.
+static const char *find_unit(const char *word, size_t size)
+{
+    static const char *const UNITS[][6] = {{"s", "sec", "secs", "second", "seconds"},
+                                           {"m", "min", "mins", "minute", "minutes"},
+                                           {"h", "hr", "hrs", "hour", "hours"},
+                                           {"d", "day", "days"},
+                                           {"w", "week", "weeks"},
+                                           {"ms"}};
+    for (size_t i = 0; i < COUNT_OF(UNITS); i++)
+        for (const char *const *name = UNITS[i]; *name; name++)
+            if (strlen(*name) == size && strncmp(*name, word, size) == 0)
+                return UNITS[i][0];
+    return NULL;
+}
+
+// "1 hour 30 min" as "1h30m", which is never longer. False: it is not numbers and units in turn.
+static bool shorten(const char *text, char out[LIMIT_TIME_TEXT_SIZE_MAX + 1])
+{
+    while (*text) {
+        size_t digits = strspn(text, "0123456789");
+        const char *word = text + digits + strspn(text + digits, " ");
+        size_t letters = strspn(word, "abcdefghijklmnopqrstuvwxyz");
+        const char *unit = find_unit(word, letters);
+        if (!digits || !unit)
+            return false;
+        memcpy(out, text, digits);
+        out = stpcpy(out + digits, unit);
+        text = word + letters + strspn(word + letters, " ");
+    }
+    return true;
+}
+
+bool typed_time_parse_duration(const char *text, uint64_t *ret_ms, struct trigger_error *ret_error)
+{
+    char brief[LIMIT_TIME_TEXT_SIZE_MAX + 1] = "";
+    bool is_said = strlen(text) <= LIMIT_TIME_TEXT_SIZE_MAX && shorten(text, brief);
+    return duration_parse(is_said ? brief : text, ret_ms, ret_error);
 }
 
 // "in 5m", "5m ago" and, where there is only one direction that makes sense, "5m".
@@ -123,7 +161,7 @@ static bool parse_distance(const char *text, const struct typed_time_context *co
     } else {
         snprintf(part, sizeof part, "%s", text);
     }
-    if (!duration_parse(part, &distance_ms, &ignored))
+    if (!typed_time_parse_duration(part, &distance_ms, &ignored))
         return false;
     *ret =
         (struct typed_time){.ms = context->now_ms + (is_past ? -(int64_t)distance_ms : (int64_t)distance_ms)};

@@ -34,6 +34,10 @@ struct api {
     struct intake *intake;
 };
 
+// The last reply to who named a job ("namespace/name") or a node that there is not: says which may be meant.
+void api_refuse_job(struct api *api, uint64_t client, const char *name);
+void api_refuse_node(struct api *api, uint64_t client, const char *name);
+
 void api_request(struct api *api, uint64_t client, const struct control_request *request);
 void api_drained(struct api *api, uint64_t client); // it has read all that was said
 void api_tick(struct api *api);                     // after every event: asks again where it is time

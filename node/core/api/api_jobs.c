@@ -145,10 +145,10 @@ static struct job *find_or_refuse(struct api *api, uint64_t client, const char *
         return job;
     const struct table_job *row = jobs_row(api->jobs, name);
     if (row && row->life && row->life % 2 == 0)
-        answer_last(api->answers, client, 4, "%s was deleted; `katydid runs %s` shows its history", name,
-                    name);
+        answer_last(api->answers, client, 4, "%s was deleted; `katydid runs %s` shows its history",
+                    name_short_job(name), name_short_job(name));
     else
-        answer_last(api->answers, client, 4, "there is no job %s; `katydid jobs` lists them", name);
+        api_refuse_job(api, client, name);
     return NULL;
 }
 
@@ -214,8 +214,7 @@ void api_owner(struct api *api, uint64_t client, const struct control_request *r
     struct node_id without[CONTROL_NAME_COUNT_MAX];
     for (size_t i = 0; i < request->name_count; i++) {
         if (!fleet_find_node(api->fleet, request->names[i], &without[i])) {
-            answer_last(api->answers, client, 4, "there is no node %s; `katydid members` lists them",
-                        request->names[i]);
+            api_refuse_node(api, client, request->names[i]);
             return;
         }
     }

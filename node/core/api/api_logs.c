@@ -29,7 +29,7 @@ void api_logs_more(struct api *api, struct answer *answer)
 void api_logs(struct api *api, uint64_t client, const struct control_request *request)
 {
     if (!request->run[0] && !jobs_row(api->jobs, request->job)) {
-        answer_last(api->answers, client, 4, "there is no job %s; `katydid jobs` lists them", request->job);
+        api_refuse_job(api, client, request->job);
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);

@@ -27,8 +27,7 @@ void api_queue(struct api *api, uint64_t client, const struct control_request *r
     struct listener listener = {api->answers, client};
     for (size_t i = 0; i < request->name_count; i++) {
         if (!fleet_find_node(api->fleet, request->names[i], &nodes[i])) {
-            answer_last(api->answers, client, 4, "there is no node %s; `katydid members` lists them",
-                        request->names[i]);
+            api_refuse_node(api, client, request->names[i]);
             return;
         }
     }

@@ -1,5 +1,8 @@
 #include "node/core/api/api.h"
 
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
+#include "crdt/stamp.h"
 #include "crdt/table.h"
 #include "node/core/client/answer.h"
 #include "node/core/effect.h"
@@ -264,7 +267,7 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
 {
     if (request->job[0] && !request->run[0] && !jobs_find(api->jobs, request->job) &&
         !jobs_row(api->jobs, request->job)) {
-        answer_last(api->answers, client, 4, "there is no job %s; `katydid jobs` lists them", request->job);
+        api_refuse_job(api, client, request->job);
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
@@ -344,6 +347,7 @@ void api_wait(struct api *api, uint64_t client, const struct control_request *re
 enum {
     ANSWER_WAIT_POLL_MS = 500,
     ANSWER_WAIT_CLAIM_MS = 5000,
+    ANSWER_WAIT_EACH_MS = 10000,    // a node that has not taken an order up by then is not going to
     ANSWER_WAIT_LONGEST_MS = 15000, // after the order's time nobody starts it; the word of that comes sooner
 };
 
@@ -378,25 +382,66 @@ static bool is_settled(struct api *api, const struct history_due *due)
            !(history_has_open_attempt(due) || is_to_be_claimed(api, definition, due));
 }
 
-// Answers when the order's run is settled; keeps waiting otherwise.
+static bool has_due_of(const struct history *gather, const struct node_id *node)
+{
+    for (size_t i = 0; i < gather->count; i++)
+        if (node_id_equal(&gather->items[i].key.target, node))
+            return true;
+    return false;
+}
+
+// Is some node that the order is for yet to say that it has taken it up?
+static bool awaits_node(const struct api *api, const struct answer *answer, const struct job *job)
+{
+    const struct table_order *row = table_find_order(&api->self->table, &(struct record_id){answer->cause});
+    if (!row || row->order.target_count ||
+        api->self->wall_ms - stamp_wall_ms(row->order.stamp) > ANSWER_WAIT_EACH_MS)
+        return false;
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        if (fleet_may_own(api->fleet, &node->id) && jobs_runs_on(api->jobs, job, &node->id) &&
+            !has_due_of(&answer->gather, &node->id))
+            return true;
+    return false;
+}
+
+// How many due times the order has come to: one, or one of each node. 0: there is more to wait for. Of a node
+// that is gone no end is to be heard.
+static size_t count_ended(struct api *api, const struct answer *answer)
+{
+    const struct history *gather = &answer->gather;
+    const struct job *job = gather->count ? jobs_find(api->jobs, gather->items[0].job) : NULL;
+    if (!job || !job->row || !job->is_each)
+        return gather->count && is_settled(api, &gather->items[0]);
+    for (const struct history_due *due = gather->items; due < gather->items + gather->count; due++)
+        if (!is_settled(api, due) && !fleet_is_gone(api->fleet, &due->key.target))
+            return 0;
+    return awaits_node(api, answer, job) ? 0 : gather->count;
+}
+
+// Answers when the order's runs are settled; keeps waiting otherwise.
 void api_wait_done(struct api *api, struct answer *answer)
 {
     history_sort(&answer->gather);
-    struct history_due *due = answer->gather.count ? &answer->gather.items[0] : NULL;
-    if (is_given_up(api, answer, due)) {
+    const struct history_due *dues = answer->gather.count ? answer->gather.items : NULL;
+    if (is_given_up(api, answer, dues)) {
         answer_close(api->answers, answer, 1,
                      "no node took it up in the time it was given; `katydid members` shows who is away");
         return;
     }
-    if (!due || !is_settled(api, due)) {
+    size_t count = count_ended(api, answer);
+    if (!count) {
         answer->stage = ANSWER_WAITING;
         answer->poll_ms = api->self->now_ms + ANSWER_WAIT_POLL_MS;
         history_deinit(&answer->gather);
         return;
     }
-    reply_due(api, answer, due);
-    api_reply_parts(api, answer, due);
-    answer_close(api->answers, answer, history_status(due) == LEDGER_OK ? 0 : 1, "%s", "");
+    bool is_ok = true;
+    for (size_t i = 0; i < count; i++) {
+        reply_due(api, answer, &dues[i]);
+        api_reply_parts(api, answer, &dues[i]);
+        is_ok &= history_status(&dues[i]) == LEDGER_OK;
+    }
+    answer_close(api->answers, answer, is_ok ? 0 : 1, "%s", "");
 }
 
 void api_look_again(struct api *api, struct answer *answer)

@@ -109,7 +109,7 @@ void api_why(struct api *api, uint64_t client, const struct control_request *req
 {
     struct job *job = jobs_find(api->jobs, request->job);
     if (!job && !jobs_row(api->jobs, request->job)) {
-        answer_last(api->answers, client, 4, "there is no job %s; `katydid jobs` lists them", request->job);
+        api_refuse_job(api, client, request->job);
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
@@ -138,6 +138,18 @@ static void tell_whole(struct answer *answer, const struct history_run *run)
                  run->reason);
 }
 
+// The reason of a failure mostly begins with its exit code.
+static void tell_exit(struct answer *answer, const struct answer_line *ended, const struct history_run *run,
+                      const char *id)
+{
+    char code[32];
+    int size = snprintf(code, sizeof code, "exit %d", run->exit_code);
+    bool is_told = strncmp(run->reason, code, (size_t)size) == 0;
+    add_line(answer, ended, "%s, %s%s%s; %s%s", ledger_status_text(run->status), is_told ? "" : code,
+             run->reason[0] && !is_told ? ", " : "", run->reason,
+             run->output_bytes ? "log: katydid logs " : "no output", run->output_bytes ? id : "");
+}
+
 static void tell_run(struct api *api, struct answer *answer, const struct history_run *run)
 {
     char id[2 * RUN_ID_SIZE + 1];
@@ -160,9 +172,7 @@ static void tell_run(struct api *api, struct answer *answer, const struct histor
         add_line(answer, &ended, "%s: ended by signal %d%s%s", ledger_status_text(run->status), run->signal,
                  run->reason[0] ? ", " : "", run->reason);
     else if (run->exit_code >= 0)
-        add_line(answer, &ended, "%s, exit %d%s%s; %s%s", ledger_status_text(run->status), run->exit_code,
-                 run->reason[0] ? ", " : "", run->reason,
-                 run->output_bytes ? "log: katydid logs " : "no output", run->output_bytes ? id : "");
+        tell_exit(answer, &ended, run, id);
     else
         add_line(answer, &ended, "%s: %s", ledger_status_text(run->status), run->reason);
 }

@@ -303,7 +303,8 @@ static void find_complaints(const struct api *api, uint64_t asked_ms, struct fou
         else if (strchr(problem, '`'))
             add_problem(found, "job %s: %s", name, reason);
         else
-            add_problem(found, "job %s: %s; `katydid edit %s`", name, reason, name);
+            add_problem(found, "job %s: %s%s `katydid edit %s`", name, reason, strchr(reason, '?') ? "" : ";",
+                        name);
     }
 }
 

@@ -11,11 +11,15 @@
 #include "proto/authority.h"
 #include "proto/definition.h"
 #include "proto/name.h"
+#include "proto/typo.h"
 
 #include <stdio.h>
 #include <string.h>
 
-enum { EXPLAIN_NODE_MAX = 4 };
+enum {
+    EXPLAIN_NODE_MAX = 4,
+    EXPLAIN_GUESS_MAX = 64, // words compared for "did you mean": this is done for each job, in a step
+};
 
 struct explaining {
     const struct jobs *jobs;
@@ -124,6 +128,57 @@ static void explain_node(struct explaining *explaining, const struct directory_n
     }
 }
 
+static bool is_member(const struct jobs *jobs, const struct directory_node *node)
+{
+    return !node->is_revoked && fleet_state_of(jobs->fleet, &node->id) != FLEET_LEFT;
+}
+
+static void add_guess(struct explaining *explaining, const struct typo *typo)
+{
+    if (typo->meant[0])
+        snprintf(explaining->out + explaining->used, explaining->size - explaining->used, "; %s",
+                 typo_hint(typo, "").text);
+}
+
+// A name that some node once had is no slip of the fingers.
+static void explain_name(struct explaining *explaining)
+{
+    const struct jobs *jobs = explaining->jobs;
+    struct typo typo = {.typed = explaining->definition->node};
+    size_t count = 0;
+    add(explaining, typo.typed, "is no member", "");
+    for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));) {
+        if (is_named(explaining, node))
+            return;
+        if (is_member(jobs, node) && count++ < EXPLAIN_GUESS_MAX)
+            typo_offer(&typo, node->name);
+    }
+    add_guess(explaining, &typo);
+}
+
+// False: some member has the label.
+static bool explain_label(struct explaining *explaining, const struct label *wanted)
+{
+    const struct jobs *jobs = explaining->jobs;
+    char typed[sizeof *wanted], had[sizeof *wanted];
+    struct typo typo = {.typed = typed};
+    size_t count = 0;
+    snprintf(typed, sizeof typed, "%s=%s", wanted->key, wanted->value);
+    for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));) {
+        if (!is_member(jobs, node))
+            continue;
+        if (!find_missing(node, &(struct labels){wanted, 1}))
+            return false;
+        for (size_t i = 0; i < node->labels.count && count++ < EXPLAIN_GUESS_MAX; i++) {
+            snprintf(had, sizeof had, "%s=%s", node->labels.items[i].key, node->labels.items[i].value);
+            typo_offer(&typo, had);
+        }
+    }
+    add(explaining, "none", "has ", typed);
+    add_guess(explaining, &typo);
+    return true;
+}
+
 // Those that would match come first: they are what people wait for.
 void owner_explain(const struct jobs *jobs, const struct job *job, char *out, size_t size)
 {
@@ -135,17 +190,19 @@ void owner_explain(const struct jobs *jobs, const struct job *job, char *out, si
         snprintf(out, size, ": none knows the time zone %.63s; install or update tzdata", definition->zone);
         return;
     }
+    for (size_t i = 0; i < definition->where.count; i++)
+        if (explain_label(&explaining, &definition->where.items[i]))
+            return;
     for (int matching = 1; matching >= 0; matching--)
         for (const struct directory_node *node = NULL;
              (node = directory_next(&jobs->self->directory, node));) {
-            if (node->is_revoked || fleet_state_of(jobs->fleet, &node->id) == FLEET_LEFT ||
-                !is_named(&explaining, node))
+            if (!is_member(jobs, node) || !is_named(&explaining, node))
                 continue;
             is_known = true;
             explain_node(&explaining, node, matching);
         }
     if (!is_known && definition->node[0])
-        add(&explaining, definition->node, "is no member", "");
+        explain_name(&explaining);
     if (explaining.left)
         snprintf(out + explaining.used, size - explaining.used, ", and %zu more", explaining.left);
 }

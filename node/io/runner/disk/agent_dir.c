@@ -316,12 +316,12 @@ static int open_net(struct agent_dir *dir)
 int agent_dir_open(struct agent_dir *dir, const char *path)
 {
     struct stat status;
+    char runner[PATH_MAX + 8];
     init(dir, path);
-    if (stat(path, &status) != 0 && errno == ENOENT)
+    snprintf(runner, sizeof runner, "%s/runner", path);
+    if (lstat(runner, &status) != 0 && errno == ENOENT) // before modes: init and join set those themselves
         return refuse(dir, AGENT_DIR_ABSENT, "no agent at %s: type katydid init or katydid join first", path);
     int r = open_checked(dir, "", MODE_DIR, geteuid(), &dir->directory);
-    if (r == 0 && fstatat(dir->directory, "runner", &status, AT_SYMLINK_NOFOLLOW) != 0 && errno == ENOENT)
-        r = refuse(dir, AGENT_DIR_ABSENT, "no agent at %s: type katydid init or katydid join first", path);
     if (r == 0)
         r = open_checked(dir, "runner", MODE_PRIVATE, geteuid(), &dir->runner);
     if (r == 0)

@@ -190,13 +190,14 @@ IN_CHILD static bool enter_directory(struct handover *handover)
     return true;
 }
 
-// The system says "no such file" of a program that is there too, when the one it names to run it is not.
+// The system says "no such file" of a program that is there too, when the one it names to run it is not; and
+// "wrong format" of a script that names none.
 IN_CHILD static void try_program(struct handover *handover, const char *path)
 {
     const struct spawn_request *request = handover->request;
     execve(path, request->argv, request->environment);
     int error = errno;
-    int fd = error == ENOENT ? open(path, O_RDONLY | O_NONBLOCK) : -1;
+    int fd = error == ENOENT || error == ENOEXEC ? open(path, O_RDONLY | O_NONBLOCK) : -1;
     if (fd >= 0) {
         handover->stage = STAGE_INTERPRETER;
         if (read(fd, handover->first_line, sizeof handover->first_line - 1) < 0)
@@ -266,7 +267,13 @@ static void explain_interpreter(const struct handover *handover, struct reason *
 {
     const char *command = handover->request->argv[0], *line = handover->first_line;
     int length = (int)strcspn(line, "\r\n");
-    if (strncmp(line, "#!", 2) != 0)
+    if (handover->error == ENOEXEC && strncmp(line, "\177ELF", 4) == 0)
+        reason_set(ret_reason, "exec: made for another kind of processor: %s", command);
+    else if (handover->error == ENOEXEC && strncmp(line, "#!", 2) != 0)
+        reason_set(ret_reason, "exec: a script needs a first line like #!/bin/sh: %s", command);
+    else if (handover->error == ENOEXEC)
+        reason_set(ret_reason, "exec: its first line names no program to run it: %s", command);
+    else if (strncmp(line, "#!", 2) != 0)
         reason_set(ret_reason, "exec: made for another system, its loader is not here: %s", command);
     else if (line[length] == '\r')
         reason_set(ret_reason, "exec: lines end as on Windows, so there is no interpreter \"%.*s\\r\": %s",

@@ -1,0 +1,177 @@
+// `members`, `owner`: the nodes as one agent sees them.
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/agent/client.h"
+#include "node/cli/agent/job_view.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/document.h"
+#include "node/cli/output/grid.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/turn.h"
+#include "node/io/clock.h"
+
+enum { START_MS = 3000 }; // who has been silent since so soon after this agent's start was never heard by it
+
+// ---- members ----
+
+static const char *state_text(enum control_state state)
+{
+    static const char *const WORDS[] = {[CONTROL_ALIVE] = "alive",
+                                        [CONTROL_SUSPECT] = "suspect",
+                                        [CONTROL_DEAD] = "dead",
+                                        [CONTROL_LEFT] = "left",
+                                        [CONTROL_UNHEARD] = "unheard"};
+    return WORDS[state];
+}
+
+static struct print_text describe_trouble(const struct control_member *member, uint64_t up_ms)
+{
+    const int64_t now_ms = clock_wall_ms(), heard_ms = (now_ms - (int64_t)member->silent_ms) / 60000 * 60000;
+    bool is_silent = member->state == CONTROL_SUSPECT || member->state == CONTROL_DEAD;
+    if (is_silent && member->silent_ms + START_MS >= up_ms)
+        return print_format("not heard since this agent started");
+    if (is_silent)
+        return print_format("%s since %s", member->state == CONTROL_DEAD ? "away" : "silent",
+                            local_time_short(zone_file_local().zone, heard_ms, now_ms).text);
+    if (member->state == CONTROL_UNHEARD)
+        return print_format("never heard; does its agent run?");
+    if (member->isolated)
+        return print_format("isolated");
+    if (member->state == CONTROL_ALIVE && !(member->takes_work && member->clock_trusted))
+        return print_format(member->takes_work ? "clock not trusted" : "takes no work");
+    return (struct print_text){""};
+}
+
+static void add_member(struct grid *grid, const struct control_member *member, uint64_t up_ms)
+{
+    static const enum terminal_colour COLOURS[] = {[CONTROL_ALIVE] = TERMINAL_GREEN,
+                                                   [CONTROL_SUSPECT] = TERMINAL_YELLOW,
+                                                   [CONTROL_DEAD] = TERMINAL_RED,
+                                                   [CONTROL_LEFT] = TERMINAL_DIM,
+                                                   [CONTROL_UNHEARD] = TERMINAL_YELLOW};
+    char labels[512] = "";
+    for (size_t i = 0; i < member->labels.count; i++) {
+        size_t used = strlen(labels);
+        snprintf(labels + used, sizeof labels - used, "%s%s=%s", i ? "," : "", member->labels.items[i].key,
+                 member->labels.items[i].value);
+    }
+    grid_add_format(grid, "%s%s", member->name, member->self ? " *" : "");
+    grid_add_colour(grid, state_text(member->state), COLOURS[member->state]);
+    grid_add(grid, member->address[0] ? member->address : "-");
+    grid_add(grid, labels[0] ? labels : "-");
+    grid_add(grid, member->clock_known ? print_duration(member->clock_offset_ms).text : "-");
+    grid_add(grid, member->version[0] ? member->version : "-");
+    grid_add(grid, print_confined(member->confined));
+    grid_add(grid, describe_trouble(member, up_ms).text);
+}
+
+static json_t *member_document(const struct control_member *member)
+{
+    json_t *object = json_object();
+    json_object_set_new(object, "id", document_hex(&member->node, sizeof member->node));
+    json_object_set_new(object, "name", document_text(member->name));
+    json_object_set_new(object, "state", json_string(state_text(member->state)));
+    json_object_set_new(object, "address", document_text_or_null(member->address));
+    json_object_set_new(object, "labels", document_labels(&member->labels));
+    json_object_set_new(object, "capacity", turn_resources_document(&member->capacity));
+    json_object_set_new(object, "self", json_boolean(member->self));
+    json_object_set_new(object, "clock_offset_ms",
+                        member->clock_known ? json_integer(member->clock_offset_ms) : json_null());
+    json_object_set_new(object, "clock_trusted", json_boolean(member->clock_trusted));
+    json_object_set_new(object, "takes_work", json_boolean(member->takes_work));
+    json_object_set_new(object, "isolated", json_boolean(member->isolated));
+    json_object_set_new(object, "confined", json_string(print_confined(member->confined)));
+    json_object_set_new(object, "version", document_text(member->version));
+    json_object_set_new(object, "generation", document_number(member->generation));
+    json_object_set_new(object, "silent_ms", document_number(member->silent_ms));
+    return object;
+}
+
+static int print_documents(struct client *client)
+{
+    struct control_reply reply;
+    json_t *items = json_array();
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
+        json_array_append_new(items, member_document(&reply.is.member));
+    int status = client_end(client);
+    if (status == COMMAND_DONE)
+        document_print(json_pack("{s:O}", "items", items));
+    json_decref(items);
+    return status;
+}
+
+static int print_table(struct client *client, bool is_all)
+{
+    static const char *const HEADINGS[] = {"NAME",   "STATE",    "ADDRESS",   "~LABELS",
+                                           "?CLOCK", "?VERSION", "?CONFINED", ""};
+    struct control_reply reply;
+    struct grid grid;
+    int status = client_ask_self(client, &reply);
+    if (status != COMMAND_DONE)
+        return status;
+    const uint64_t up_ms = reply.is.status.up_ms;
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
+        if (is_all || reply.is.member.state != CONTROL_LEFT)
+            add_member(&grid, &reply.is.member, up_ms);
+    grid_sort(&grid);
+    status = client_end(client);
+    if (status == COMMAND_DONE)
+        grid_print(&grid, stdout);
+    grid_deinit(&grid);
+    return status;
+}
+
+int commands_members(const struct command_line *line)
+{
+    struct client client = {0};
+    int status = client_open(line, &client);
+    if (status == COMMAND_DONE)
+        status = command_line_has(line, "json") ? print_documents(&client)
+                                                : print_table(&client, command_line_has(line, "all"));
+    client_close(&client);
+    return status;
+}
+
+// ---- owner ----
+
+static void print_owner(const struct control_owner *owner)
+{
+    char keepers[512] = "";
+    for (size_t i = 0; i < owner->keeper_count; i++) {
+        size_t used = strlen(keepers);
+        snprintf(keepers + used, sizeof keepers - used, "%s%s", i ? ", " : "", owner->keepers[i]);
+    }
+    print_line("%s is owned by %s; its records are kept by %s", name_short_job(owner->job),
+               owner->owner[0] ? owner->owner : "nobody", keepers[0] ? keepers : "nobody");
+}
+
+int commands_owner(const struct command_line *line)
+{
+    struct client client = {0};
+    struct control_reply reply;
+    char name[NAME_JOB_ROOM];
+    const char *without[CONTROL_NAME_COUNT_MAX];
+    struct control_request request = {.kind = CONTROL_OWNER, .job = name, .names = without};
+    int status = job_view_name(command_line_argument(line, 0), name);
+    while (request.name_count < COUNT_OF(without) &&
+           (without[request.name_count] = command_line_find_nth(line, "without", request.name_count)))
+        request.name_count++;
+    if (status == COMMAND_DONE)
+        status = client_open(line, &client);
+    if (status == COMMAND_DONE)
+        status = client_ask(&client, &request, CONTROL_REPLY_OWNER, &reply);
+    if (status == COMMAND_DONE && command_line_has(line, "json"))
+        document_print(json_pack("{s:o, s:o, s:o}", "job", document_text(name_short_job(reply.is.owner.job)),
+                                 "owner", document_text_or_null(reply.is.owner.owner), "keepers",
+                                 document_texts(reply.is.owner.keepers, reply.is.owner.keeper_count)));
+    else if (status == COMMAND_DONE)
+        print_owner(&reply.is.owner);
+    client_close(&client);
+    return status;
+}

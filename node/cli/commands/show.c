@@ -1,0 +1,214 @@
+// `show`, `export`: one job with everything about it, and all as they are written.
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crdt/stamp.h"
+#include "node/cli/agent/job_view.h"
+#include "node/cli/agent/session.h"
+#include "node/cli/commands.h"
+#include "node/cli/job/job_yaml.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/print.h"
+#include "node/io/clock.h"
+
+// ---- show ----
+
+static struct print_text describe_next(const struct control_job *row, const struct zone *zone, int64_t now_ms)
+{
+    if (row->paused || row->next_ms == 0)
+        return print_format(row->paused ? "paused" : "-");
+    return print_format("%s (%s)", local_time_short(zone, row->next_ms, now_ms).text,
+                        print_relative(row->next_ms, now_ms).text);
+}
+
+static struct print_text describe_last(const struct control_job *row, const struct zone *zone, int64_t now_ms)
+{
+    return print_format("%s %s", ledger_status_text(row->last_status),
+                        local_time_short(zone, row->last_due_ms, now_ms).text);
+}
+
+struct shown {
+    const struct trust *trust;
+    const struct job_view *view;
+    struct zone_file zone;
+    int64_t now_ms;
+};
+
+static struct print_text time_of(const struct shown *shown, int64_t at_ms)
+{
+    return local_time_short(shown->zone.zone, at_ms, shown->now_ms);
+}
+
+static void print_definition(const struct definition *definition, const char *name)
+{
+    struct buffer yaml = {0};
+    job_yaml_print_brief(definition, name, &yaml);
+    print_lines(buffer_view(&yaml));
+    buffer_deinit(&yaml);
+}
+
+static void print_signature(const struct shown *shown)
+{
+    const struct trust_definition *definition = &shown->view->signed_;
+    print_line("signed    by %s, %s (life %llu, version %llu)%s%s", definition->signer,
+               time_of(shown, stamp_wall_ms(definition->definition.stamp)).text,
+               (unsigned long long)definition->definition.life,
+               (unsigned long long)definition->definition.version,
+               definition->permission ? "; does not run: " : "",
+               definition->permission ? permission_text(definition->permission) : "");
+}
+
+static void print_pause(const struct shown *shown, const char *by, const struct pause *pause)
+{
+    print_line("paused    by %s, %s%s%s%s%s", by, time_of(shown, stamp_wall_ms(pause->stamp)).text,
+               pause->until_ms ? " until " : "", pause->until_ms ? time_of(shown, pause->until_ms).text : "",
+               pause->note ? ": " : "", pause->note ? pause->note : "");
+}
+
+static json_t *pause_document(const struct trust_pause *signed_)
+{
+    const struct pause *pause = &signed_->pause;
+    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "id", document_hex(&signed_->id, sizeof signed_->id), "by",
+                     document_text(signed_->signer), "at", document_time(stamp_wall_ms(pause->stamp)),
+                     "until", document_time(pause->until_ms), "note", document_text_or_null(pause->note));
+}
+
+// Into `list`; NULL: they are printed.
+static int show_pauses(const struct shown *shown, json_t *list)
+{
+    const struct control_job *row = shown->view->row;
+    for (size_t i = 0; i < row->pause_count; i++) {
+        struct trust_pause pause;
+        int status = trust_open_pause(shown->trust, shown->view->job, row->pauses[i], &pause);
+        if (status != COMMAND_DONE)
+            return status;
+        if (list)
+            json_array_append_new(list, pause_document(&pause));
+        else
+            print_pause(shown, pause.signer, &pause.pause);
+        trust_close_pause(&pause);
+    }
+    return COMMAND_DONE;
+}
+
+static void print_conflict(const struct shown *shown, const struct trust_definition *other)
+{
+    print_line("conflict  %s wrote another version %llu (%s), which is not the one that runs:", other->signer,
+               (unsigned long long)other->definition.version,
+               time_of(shown, stamp_wall_ms(other->definition.stamp)).text);
+    print_definition(&other->definition, name_short_job(shown->view->job));
+}
+
+static json_t *definition_document(const struct trust_definition *signed_, const char *name)
+{
+    struct buffer yaml = {0};
+    job_yaml_print(&signed_->definition, name, &yaml);
+    json_t *object = json_pack(
+        "{s:o, s:o, s:o, s:o, s:o}", "record", document_hex(&signed_->id, sizeof signed_->id), "version",
+        document_number(signed_->definition.version), "by", document_text(signed_->signer), "at",
+        document_time(stamp_wall_ms(signed_->definition.stamp)), "yaml", document_bytes(buffer_view(&yaml)));
+    buffer_deinit(&yaml);
+    return object;
+}
+
+// Into `list`; NULL: they are printed.
+static int show_conflicts(const struct shown *shown, json_t *list)
+{
+    const struct control_job *row = shown->view->row;
+    for (size_t i = 0; i < row->conflict_count; i++) {
+        struct trust_definition other;
+        int status = trust_open_definition(shown->trust, shown->view->job, row->conflicts[i], &other);
+        if (status != COMMAND_DONE)
+            return status;
+        if (list)
+            json_array_append_new(list, definition_document(&other, name_short_job(shown->view->job)));
+        else
+            print_conflict(shown, &other);
+        trust_close_definition(&other);
+    }
+    return COMMAND_DONE;
+}
+
+static void print_owners(const struct control_job *row)
+{
+    char keepers[256] = "";
+    for (size_t i = 0; i < row->keeper_count; i++) {
+        size_t used = strlen(keepers);
+        snprintf(keepers + used, sizeof keepers - used, "%s%s", i ? ", " : "", row->keepers[i]);
+    }
+    print_line("owner     %s%s%s%s", row->owner[0] ? row->owner : "nobody", keepers[0] ? " (records at " : "",
+               keepers, keepers[0] ? ")" : "");
+}
+
+static int print_job(const struct shown *shown)
+{
+    const struct control_job *row = shown->view->row;
+    print_definition(&shown->view->signed_.definition, name_short_job(shown->view->job));
+    printf("\n");
+    print_owners(row);
+    print_line("next      %s", describe_next(row, shown->zone.zone, shown->now_ms).text);
+    if (row->last_due_ms)
+        print_line("last      %s%s", describe_last(row, shown->zone.zone, shown->now_ms).text,
+                   row->running ? "; running now" : "");
+    print_signature(shown);
+    if (row->problem[0])
+        print_line("problem   %s", row->problem);
+    int status = show_pauses(shown, NULL);
+    return status == COMMAND_DONE ? show_conflicts(shown, NULL) : status;
+}
+
+static int print_document(const struct shown *shown)
+{
+    const struct control_job *row = shown->view->row;
+    json_t *object = job_view_document(shown->view), *pauses = json_array(), *conflicts = json_array();
+    json_object_set_new(object, "keepers", document_texts(row->keepers, row->keeper_count));
+    json_object_set_new(object, "definition",
+                        definition_document(&shown->view->signed_, name_short_job(shown->view->job)));
+    json_object_set_new(object, "pauses", pauses);
+    json_object_set_new(object, "conflicts", conflicts);
+    int status = show_pauses(shown, pauses);
+    if (status == COMMAND_DONE)
+        status = show_conflicts(shown, conflicts);
+    if (status == COMMAND_DONE)
+        document_print(json_incref(object));
+    json_decref(object);
+    return status;
+}
+
+int commands_show(const struct command_line *line)
+{
+    struct session session;
+    int status = session_open_job(line, NULL, &session);
+    if (status == COMMAND_DONE) {
+        struct shown shown = {.trust = &session.trust,
+                              .view = &session.view,
+                              .zone = zone_file_local(),
+                              .now_ms = clock_wall_ms()};
+        status = command_line_has(line, "json") ? print_document(&shown) : print_job(&shown);
+    }
+    session_close(&session);
+    return status;
+}
+
+// ---- export: the table as YAML that `apply` would find unchanged ----
+
+static int add_job(void *yaml, const struct job_view *view)
+{
+    job_yaml_print_brief(&view->signed_.definition, name_short_job(view->job), yaml);
+    return COMMAND_DONE;
+}
+
+int commands_export(const struct command_line *line)
+{
+    struct session session;
+    struct buffer yaml = {0};
+    int status = session_open(line, &session);
+    if (status == COMMAND_DONE)
+        status = job_view_each(&session.client, &session.trust, add_job, &yaml);
+    if (status == COMMAND_DONE)
+        job_yaml_print_file(buffer_view(&yaml), yaml.size > 0);
+    buffer_deinit(&yaml);
+    session_close(&session);
+    return status;
+}

@@ -1,0 +1,212 @@
+#include "node/cli/job/set_options.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/job/add_options.h"
+#include "node/cli/job/job_change.h"
+#include "node/cli/job/job_yaml.h"
+#include "node/cli/job/zone_file.h"
+#include "node/cli/nearest.h"
+#include "node/cli/output/print.h"
+#include "node/core/calendar/due.h"
+#include "node/io/clock.h"
+
+// Keys that stand in place of each other.
+static const char *const TIMES[] = {"cron", "daily", "weekly", "every", "at", NULL};
+static const char *const COMMANDS[] = {"run", "shell", NULL};
+
+// Where one value may stand for a map, the key that it has in it.
+static const struct {
+    const char *key, *main;
+} MAINS[] = {{"group", "name"}, {"catch_up", "run"}};
+
+static struct job_file_entry *find_entry(const struct job_file_node *map, const char *key)
+{
+    for (size_t i = 0; map->kind == JOB_FILE_MAP && i < map->count; i++)
+        if (strcmp(map->entries[i].key, key) == 0)
+            return &map->entries[i];
+    return NULL;
+}
+
+// False: it has none such.
+static bool remove_key(struct job_file_node *map, const char *key)
+{
+    struct job_file_entry *entry = find_entry(map, key);
+    if (entry)
+        memmove(entry, entry + 1, (size_t)(map->entries + --map->count - entry) * sizeof *entry);
+    return entry != NULL;
+}
+
+static void put_key(struct arena *arena, struct job_file_node *map, const struct job_file_entry *entry)
+{
+    remove_key(map, entry->key);
+    job_file_set(arena, map, entry->key, entry->value);
+}
+
+// ---- --unset ----
+
+static int refuse_unset(const struct command_line *line, const char *typed)
+{
+    const struct command *command = line->command;
+    const char **names = base_alloc(command->option_count, sizeof *names);
+    for (size_t i = 0; i < command->option_count; i++)
+        names[i] = command->options[i].name;
+    const char *near = nearest_find(typed, names, command->option_count);
+    free(names);
+    if (near && strcmp(near, typed) != 0)
+        return print_usage("--unset %.60s: there is no such option; did you mean %s?", typed, near);
+    return print_usage(
+        "--unset %.60s: name an option of a job, like time-limit; `katydid help set` lists them", typed);
+}
+
+static int unset(const struct command_line *line, const char *typed, struct job_file_node *job)
+{
+    const char *name = typed + strspn(typed, "-"), *dot = strchr(name, '.');
+    const struct print_text option = print_format("%.*s", (int)strcspn(name, "."), name);
+    struct add_options_key of = add_options_key_of(option.text);
+    if (!of.key)
+        return refuse_unset(line, option.text);
+    if (strcmp(of.key, "daily") == 0 || strcmp(of.key, "weekly") == 0)
+        of.key = "cron";
+    if (strcmp(of.key, "event") == 0 && of.part && !find_entry(job, "event"))
+        of.key = "file"; // they share options
+    const char *part = dot ? dot + 1 : of.part;
+    struct job_file_entry *entry = find_entry(job, of.key);
+    if (!entry || (part && !remove_key(entry->value, part)))
+        print_notice("--unset %.60s: the job has none", typed);
+    else if (!part || !entry->value->count)
+        remove_key(job, of.key);
+    return COMMAND_DONE;
+}
+
+// ---- the other options ----
+
+static void remove_rivals(struct job_file_node *job, const struct job_file_node *changes,
+                          const char *const *keys)
+{
+    bool is_named = false;
+    // A map without its period changes how the job's own is counted, and names no time.
+    for (const char *const *key = keys; *key; key++) {
+        const struct job_file_node *value = job_file_find(changes, *key);
+        is_named |= value && (value->kind != JOB_FILE_MAP || job_file_find(value, "period"));
+    }
+    for (const char *const *key = keys; is_named && *key; key++)
+        if (!job_file_find(changes, *key))
+            remove_key(job, *key);
+}
+
+static struct job_file_node *as_map(struct arena *arena, const struct job_file_entry *entry)
+{
+    for (size_t i = 0; entry->value->kind == JOB_FILE_SCALAR && i < COUNT_OF(MAINS); i++) {
+        if (strcmp(entry->key, MAINS[i].key) != 0)
+            continue;
+        struct job_file_node *map = job_file_map(arena);
+        job_file_set(arena, map, MAINS[i].main, entry->value);
+        return map;
+    }
+    return entry->value;
+}
+
+static int lay_over(struct arena *arena, const struct job_file_entry *change, struct job_file_node *job)
+{
+    struct job_file_entry *had = find_entry(job, change->key);
+    if (had && change->value->kind == JOB_FILE_MAP && had->value->kind == JOB_FILE_LIST)
+        return print_failure("it has several `%s`, and the options do not say which; `katydid edit` can",
+                             change->key);
+    if (!had || change->value->kind != JOB_FILE_MAP ||
+        (had->value = as_map(arena, had))->kind != JOB_FILE_MAP) {
+        put_key(arena, job, change);
+        return COMMAND_DONE;
+    }
+    if (strcmp(change->key, "every") == 0)
+        remove_key(had->value, "anchor"); // it comes back where the period stays
+    for (size_t i = 0; i < change->value->count; i++)
+        put_key(arena, had->value, &change->value->entries[i]);
+    return COMMAND_DONE;
+}
+
+// Times that are typed are of the zone of the job, as they are with --zone.
+static int read_changes(const struct command_line *line, const struct job_file_node *job, struct arena *arena,
+                        struct job_file_node *changes)
+{
+    static const struct command_option ZONE = {.name = "zone"};
+    const struct job_file_node *zone = job_file_find(job, "zone");
+    struct command_line zoned = *line;
+    if (zone) { // behind one that was typed, which is found first
+        zoned.values = arena_take(arena, ++zoned.value_count, sizeof *zoned.values);
+        for (size_t i = 0; i < line->value_count; i++)
+            zoned.values[i] = line->values[i];
+        zoned.values[line->value_count] = (struct command_value){&ZONE, zone->text};
+    }
+    return add_options_read(&zoned, job, arena, changes);
+}
+
+static int change(const struct command_line *line, struct arena *arena, struct job_file_node *job)
+{
+    struct job_file_node *changes = job_file_map(arena);
+    const char *typed;
+    int status = COMMAND_DONE;
+    for (size_t i = 0; status == COMMAND_DONE && (typed = command_line_find_nth(line, "unset", i)); i++)
+        status = unset(line, typed, job);
+    if (status == COMMAND_DONE)
+        status = read_changes(line, job, arena, changes);
+    remove_rivals(job, changes, TIMES);
+    remove_rivals(job, changes, COMMANDS);
+    if (!find_entry(job, "at") && !find_entry(changes, "at"))
+        remove_key(job, "expires");
+    for (size_t i = 0; status == COMMAND_DONE && i < changes->count; i++)
+        status = lay_over(arena, &changes->entries[i], job);
+    return status;
+}
+
+// ---- the whole ----
+
+// A job that never looked at a wall clock says UTC without anybody having chosen that.
+static bool has_chosen_zone(const struct definition *definition)
+{
+    return strcmp(definition->zone, "UTC") != 0 || definition->blackout_count ||
+           due_count_kind(definition, DEFINITION_CRON) || due_count_kind(definition, DEFINITION_AT);
+}
+
+static int read_before(const struct definition *before, struct arena *arena, struct job_file_node **ret_job)
+{
+    struct buffer yaml = {0};
+    struct job_file_node *root;
+    struct job_file_error error;
+    job_yaml_print(before, "job", &yaml);
+    bool is_read = job_file_parse(buffer_view(&yaml), arena, &root, &error);
+    buffer_deinit(&yaml);
+    if (!is_read)
+        return print_failure("the job cannot be read back: %s", error.text);
+    *ret_job = root->entries[0].value;
+    if (!has_chosen_zone(before))
+        remove_key(*ret_job, "zone");
+    return COMMAND_DONE;
+}
+
+int set_options_read(const struct command_line *line, const struct definition *before, struct arena *arena,
+                     struct job_schema_job *ret_job)
+{
+    const struct zone_file zone = zone_file_local();
+    arena->ceiling = SIZE_MAX; // the sizes of a definition and of argv bound it
+    const struct job_schema_context context = {.zone = arena_text(arena, bytes_of_text(zone.name)),
+                                               .user_hint =
+                                                   "a job needs a user: say another with --user NAME",
+                                               .now_ms = clock_wall_ms()};
+    struct job_schema_job job = {0};
+    struct job_file_node *map = NULL;
+    struct job_file_error error = {0};
+    memcpy(job.definition.namespace_name, before->namespace_name, NAME_ROOM);
+    memcpy(job.definition.name, before->name, NAME_ROOM);
+    int status = read_before(before, arena, &map);
+    if (status == COMMAND_DONE)
+        status = change(line, arena, map);
+    if (status != COMMAND_DONE)
+        return status;
+    if (!job_schema_read(map, &context, arena, &job, &error))
+        return add_options_refuse(&error);
+    job_change_keep_anchors(&job, before);
+    *ret_job = job;
+    return COMMAND_DONE;
+}

@@ -1,0 +1,53 @@
+#include "node/cli/output/wrap.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/output/terminal.h"
+
+// The size of what goes on this line: up to its last blank, outside of backticks if it can be.
+static size_t line_size(const char *text, size_t room, bool *is_quoted)
+{
+    size_t most = terminal_fitting_size(text, room), any = 0, outside = 0;
+    bool is_inside = *is_quoted;
+    if (!text[most])
+        return most;
+    for (size_t i = 0; i <= most; i++) {
+        is_inside ^= text[i] == '`';
+        any = text[i] == ' ' ? i : any;
+        outside = text[i] == ' ' && !is_inside ? i : outside;
+    }
+    size_t size = outside ? outside : any ? any : most;
+    for (size_t i = 0; i < size; i++)
+        *is_quoted ^= text[i] == '`';
+    return size;
+}
+
+void wrap_print(const char *text, struct wrap wrap, FILE *out)
+{
+    const size_t room_min = 8; // so that each line takes something
+    char *harmless = terminal_escape_text(text);
+    bool is_quoted = false;
+    for (const char *rest = harmless; *rest; wrap.column = wrap.indent) {
+        size_t size = line_size(rest, MAX_OF(wrap.width, wrap.column + room_min) - wrap.column, &is_quoted);
+        fwrite(rest, 1, size, out);
+        rest += size + strspn(rest + size, " ");
+        if (*rest)
+            fprintf(out, "\n%*s", (int)wrap.indent, "");
+    }
+    free(harmless);
+}
+
+void wrap_line(const char *head, const char *text, size_t indent)
+{
+    fputs(head, stdout);
+    wrap_print(text, (struct wrap){terminal_width(head), indent, terminal_columns(stdout)}, stdout);
+    putchar('\n');
+}
+
+void wrap_format(const char *format, ...)
+{
+    char text[2048];
+    FORMAT_TEXT(text, format);
+    wrap_line("", text, 2);
+}

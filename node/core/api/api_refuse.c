@@ -1,0 +1,28 @@
+#include "node/core/api/api.h"
+
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
+#include "node/core/client/answer.h"
+#include "node/core/job/jobs.h"
+#include "node/core/self/self.h"
+#include "proto/typo.h"
+
+void api_refuse_job(struct api *api, uint64_t client, const char *name)
+{
+    struct typo typo = {.typed = name_short_job(name)};
+    for (size_t i = 0; i < api->jobs->count; i++)
+        if (api->jobs->items[i]->row)
+            typo_offer(&typo, name_short_job(api->jobs->items[i]->name));
+    answer_last(api->answers, client, 4, "there is no job %s; %s", typo.typed,
+                typo_hint(&typo, "`katydid jobs` lists them").text);
+}
+
+void api_refuse_node(struct api *api, uint64_t client, const char *name)
+{
+    struct typo typo = {.typed = name};
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        if (!node->is_revoked)
+            typo_offer(&typo, node->name);
+    answer_last(api->answers, client, 4, "no node is called %s; %s", name,
+                typo_hint(&typo, "`katydid members` lists them").text);
+}

@@ -1,0 +1,168 @@
+# test_words.py - what a newcomer types and reads: set, daily, did you mean, screens of 80 columns, a job file.
+import fcntl
+import os
+import pty
+import re
+import struct
+import subprocess
+import termios
+import textwrap
+
+import fleet
+import story
+
+SAMPLE = os.path.join(fleet.ROOT, "tools", "examples", "home.yaml")
+
+
+def on_terminal(node, *arguments):
+    """The lines that a terminal of 80 columns gets."""
+    ours, theirs = pty.openpty()
+    fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 24, 80, 0, 0))
+    with subprocess.Popen(node.command(*arguments), stdout=theirs, stderr=subprocess.DEVNULL, env=node.fleet.environment):
+        os.close(theirs)
+        shown = b""
+        try:
+            while part := os.read(ours, 65536):
+                shown += part
+        except OSError:  # how a terminal says that its other end is closed
+            pass
+    os.close(ours)
+    return re.sub(r"\x1b\[\d+m", "", shown.decode()).splitlines()
+
+
+class Words(story.Story):
+    def script(self, name, text, mode=0o755):
+        with open(self.fleet.path(name), "w", encoding="utf-8", newline="") as file:
+            file.write(text)
+        os.chmod(self.fleet.path(name), mode)
+        return self.fleet.path(name)
+
+    def test_set_changes_what_is_named_and_nothing_else(self):
+        one = self.fleet.first_node()
+        self.fleet.environment["TZ"] = "Asia/Tokyo"
+
+        def after(*options):
+            one.run("set", "job", *options)
+            return [line.strip() for line in one.run("export").stdout.splitlines()[3:] if "user:" not in line]
+
+        one.add("job", "--every", "5 minutes", "--env", "A=1", "--group", "disk", "--retry", "2", "--", "true")
+        triggers = one.ask("show", "job")["triggers"]
+        self.assertEqual(after("--env", "B=2", "--group-limit", "3", "--retry-delay", "1min", "--time-limit", "3h"),
+                         ["every: 5m", "zone: UTC", 'run: ["true"]', "env:", 'A: "1"', 'B: "2"', "time_limit: 3h",
+                          "group: {name: disk, limit: 3}", "retry: {times: 2, delay: 1m}"])
+        self.assertEqual(one.ask("show", "job")["triggers"], triggers)  # with their anchor
+        self.assertEqual(after("--daily", "2:30", "--weekly", "Monday-fri 18:00:30", "--shell", "date", "--unset", "env.A",
+                               "--unset", "time-limit", "--unset", "group", "--unset", "retry-delay"),
+                         ['cron: ["30 2 * * *", "30 0 18 * * mon-fri"]', "zone: Asia/Tokyo", "shell: date", "env:", 'B: "2"',
+                          "retry: {times: 2}"])
+        self.fleet.environment["TZ"] = "UTC"
+        self.assertEqual(after("--at", "2090-01-01T09:00")[:2], ['at: ["2090-01-01T00:00:00.000Z"]', "zone: Asia/Tokyo"])
+        self.assertEqual(one.ask("set", "job", "--retry", "2"), {"name": "job", "version": 4, "changed": False})
+        for options, status, said in ((("--at", "2020-01-01"), fleet.FAILED, "never due"),
+                                      (("--unset", "at"), fleet.USAGE, "no trigger"),
+                                      (("--unset", "tiem-limit"), fleet.USAGE, "did you mean time-limit?"),
+                                      (("--weekly", "02:30"), fleet.USAGE, "--weekly: `02:30`: days and a time"),
+                                      (("--daily", "25:00"), fleet.USAGE, "--daily: `25:00`: a time of day"),
+                                      ((), fleet.USAGE, "say what to change")):
+            self.assertIn(said, one.run("set", "job", *options, status=status).stderr)
+        self.assertEqual(one.ask("show", "job")["version"], 4)
+
+    def test_a_slip_is_answered_with_what_was_meant(self):
+        one = self.fleet.node("nas")
+        os.mkdir(one.directory, 0o755)
+        self.assertIn("katydid init or katydid join", one.run("agent", status=None).stderr)
+        one.init("--label", "role=storage")
+        one.start()
+        one.add("backup", "--daily", "02:30", "--", "true")
+        add = ("add", "--every", "1h", *fleet.USER)
+        for typed, meant in ((("why", "bakcup"), "there is no job bakcup; did you mean backup?"),
+                             (("cancel", "bakcup"), "did you mean backup?"),
+                             (("label", "nass", "a=b"), "did you mean nas?"),
+                             (("queue", "--node", "nass"), "did you mean nas?"),
+                             (("key", "revoke", "rott"), "did you mean root?"),
+                             (("help", "history"), "did you mean `runs`?"),
+                             (("next", "@daily", "--zone", "berlin"), "did you mean Europe/Berlin?"),
+                             ((*add, "x", "--timeout", "1h"), "did you mean `--time-limit`?"),
+                             ((*add, "x", "rsync", "-a"), "if it belongs to `rsync`, put -- before that"),
+                             ((*add, "x", "--cron", "daily", "--", "true"), "did you mean @daily?"),
+                             ((*add, "a", "--after", "bakcup", "--", "true"), "did you mean backup?"),
+                             ((*add, "b", "--node", "nsa", "--", "true"), "nsa is no member; did you mean nas?"),
+                             ((*add, "c", "--where", "role=storrage", "--", "true"), "did you mean role=storage?")):
+            self.assertIn(meant, one.run(*typed, status=None).stderr)
+        self.assertIn("there is no key `schedule`; did you mean `cron`?",
+                      one.run("check", "-", stdin="katydid: 1\njobs: {a: {schedule: x}}", status=fleet.FAILED).stderr)
+
+    def test_what_cannot_start_is_said_before_it_is_due(self):
+        one = self.fleet.first_node()
+        user = fleet.USER[1] if fleet.USER else os.environ["USER"]
+        crlf, bare = self.script("crlf", "#!/bin/sh\r\n"), self.script("bare", "date\n")
+        cases = {"crlf": (f"run: [{crlf}]", "end as on Windows"),
+                 "crlf-by-shell": (f"shell: {crlf} >/dev/null", "end as on Windows"),
+                 "bare": (f"run: [{bare}]", "has no first line like #!/bin/sh"),
+                 "python": (f"run: [{self.script('py', '#!/usr/bin/env python9')}]", "written for python9, which is not on one"),
+                 "mode": (f"run: [{self.script('mode', '#!/bin/sh', 0o644)}]", "chmod +x"),
+                 "line": ("run: [rsync -a /a /b]", 'write --shell "rsync -a /a /b"'),
+                 "missing": ("run: [no-such-program]", "there is no command no-such-program on one"),
+                 "stranger": ("run: [date], user: nobody2", "there is no user nobody2 on one"),
+                 "bare-by-shell": (f"shell: {bare}", None),
+                 "elsewhere": ("run: [no-such-program], user: nobody2, node: far", None),
+                 "well": ("run: [date]", None)}
+        jobs = "".join(f"  {name}: {{every: 1w, {keys}}}\n" for name, (keys, _) in cases.items())
+        said = one.run("apply", "-", "--user", user, stdin=f"katydid: 1\njobs:\n{jobs}").stderr
+        notes = dict(line.split(": ", 2)[1:] for line in said.splitlines() if "far is no member" not in line)
+        self.assertEqual(set(notes), {name for name, (_, note) in cases.items() if note})
+        for name, note in notes.items():
+            self.assertIn(cases[name][1], note)
+        self.assertIn("a script needs a first line", one.run("run", "bare", "--wait", status=fleet.FAILED).stdout)
+        added = one.run("add", "once", "--at", "02:30", "--user", user, "--", crlf)
+        self.assertRegex(added.stdout, r"\nonce .*\nnote  for every day: katydid set once --daily 02:30\n$")
+        self.assertIn("end as on Windows", added.stderr)
+        renamed = one.run("apply", "-", "--user", user, stdin="katydid: 1\njobs: {fine: {every: 1w, run: [date]}}")
+        self.assertIn("well does what fine does and is not in the files", renamed.stderr)
+
+    def test_screens_fit_and_begin_with_what_went_wrong(self):
+        one = self.fleet.first_node()
+        two = self.fleet.join("a-second", one)
+        fleet.wait_until(lambda: one.status()["members"]["alive"] == 2, 30, "they know each other")
+        one.add("a-job-whose-name-is-as-long-as-some-from-a-crontab", "--cron", "1,2,3,4,5,6,7,8,9 0 1 1 *", "--", "true")
+        one.add("each", "--every", "1w", "--spread", "all", "--shell", '[ "$KATYDID_NODE" = one ] || { sleep 1; false; }')
+        one.add("sensor", "--every", "1w", "--node", two.name, "--", "true")
+        one.add("tape", "--every", "1w", "--node", "one", "--shell", "echo first; echo no tape >&2; echo; exit 12")
+        self.assertIn("2 machines; 4 jobs; all is well", one.run("status").stdout)
+        each = one.ask("run", "each", "--wait", status=fleet.FAILED)
+        self.assertEqual([(part["node"], part["outcome"]) for part in each["parts"]], [("a-second", "failed"), ("one", "ok")])
+        one.run("rm", "each")
+        one.run("run", "sensor", "--wait")
+        for _ in range(2):
+            one.run("run", "tape", "--wait", status=fleet.FAILED)
+
+        def shown(pattern, *command):
+            """What takes more questions is left out when answers are slow."""
+            def matches():
+                lines = on_terminal(one, *command)
+                self.assertEqual([line for line in lines if len(line) > 80], [])
+                return re.search(pattern, "\n".join(lines)) and lines
+            return fleet.wait_until(matches, 30, f"{command} shows {pattern}")
+
+        shown(r"NEXT\ntape +every 1w +one +failed .*, exit 12 +in 7d\n(.*\n)+sensor .* ok ", "jobs")
+        shown(r"! job tape: failed .* on one, 2 times in a row: exit 12;\s+`katydid logs tape`\n +> no tape\n\n"
+              r"  last 24h +2 ok, 3 failed\n  next ", "status")
+        self.assertNotIn("copies", "".join(shown(r"^failed: exit 12, .*\n  > no tape\n", "why", "tape")))
+        shown(r"failed, exit 12; log: .*\n.*copies", "why", "tape", "--all")
+        shown(r"\(by hand\)", "runs")
+        two.kill()
+        shown(r"\na-second +dead .*\s+(away since|not heard since).*\none ", "members")
+        shown(r"\nsensor .* \? .*\n  no eligible node: a-second is away", "jobs")
+
+    def test_help_fits_and_its_job_files_are_good(self):
+        one = self.fleet.node("one")
+        overview = one.run("help").stdout
+        pages = {name: one.run("help", name).stdout for name in re.findall(r"^  ([a-z]+) ", overview, re.MULTILINE)}
+        self.assertEqual([line for page in (overview, *pages.values()) for line in page.splitlines() if len(line) > 80], [])
+        sample = textwrap.dedent(re.search(r"^  katydid: 1\n(.+\n)+", pages["apply"], re.MULTILINE)[0])
+        self.assertIn("02:30", one.run("check", "-", stdin=sample).stdout)
+        self.assertIn("certificates", one.run("check", SAMPLE).stdout)
+
+
+if __name__ == "__main__":
+    story.main()

@@ -1,0 +1,83 @@
+// test_grid.c - tables and sentences in the width there is.
+#include "node/cli/output/grid.h"
+#include "node/cli/output/wrap.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+static const char *const HEADINGS[] = {"~JOB", "~WHEN", ">?LATE", "RUN", "REASON"};
+
+// `columns` NULL: a pipe.
+static void expect(const char *columns, const char *const cells[COUNT_OF(HEADINGS)], const char *wanted)
+{
+    struct grid grid;
+    char *text;
+    size_t size;
+    FILE *out = open_memstream(&text, &size);
+    assert_int_equal(columns ? setenv("COLUMNS", columns, 1) : unsetenv("COLUMNS"), 0);
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    for (size_t i = 0; i < COUNT_OF(HEADINGS); i++)
+        grid_add(&grid, cells[i]);
+    grid_print(&grid, out);
+    grid_deinit(&grid);
+    fclose(out);
+    assert_string_equal(text, wanted);
+    free(text);
+}
+
+static void a_pipe_gets_all_and_a_terminal_what_fits(void **state)
+{
+    (void)state;
+    static const char *const CELLS[] = {"backup", "after one, two and three", "2s", "41aa",
+                                        "its node was away; `katydid why backup`"};
+    expect(NULL, CELLS,
+           "JOB     WHEN                      LATE  RUN   REASON\n"
+           "backup  after one, two and three    2s  41aa  its node was away; `katydid why backup`\n");
+    expect("80", CELLS,
+           "JOB     WHEN                      LATE  RUN   REASON\n"
+           "backup  after one, two and three    2s  41aa  its node was away;\n"
+           "                                              `katydid why backup`\n");
+    expect("45", CELLS,
+           "JOB     WHEN               LATE  RUN   REASON\n"
+           "backup  after one, two...    2s  41aa\n"
+           "  its node was away; `katydid why backup`\n");
+    expect("40", CELLS,
+           "JOB     WHEN                RUN   REASON\n"
+           "backup  after one, two ...  41aa\n"
+           "  its node was away;\n"
+           "  `katydid why backup`\n");
+}
+
+static void a_name_stays_whole_and_a_wide_letter_too(void **state)
+{
+    (void)state;
+    expect("50", (const char *const[]){"a-name-of-some-length", "日本語日本語日本語", "2s", "41aa", ""},
+           "JOB             WHEN            LATE  RUN   REASON\n"
+           "a-name-of-some-length\n"
+           "                日本語日本...     2s  41aa\n");
+}
+
+static void a_word_longer_than_a_line_is_broken_and_nothing_harmful_passes(void **state)
+{
+    (void)state;
+    char *text;
+    size_t size;
+    FILE *out = open_memstream(&text, &size);
+    wrap_print("a /very/long/path\033 b", (struct wrap){.indent = 2, .width = 12}, out);
+    fclose(out);
+    assert_string_equal(text, "a\n  /very/long\n  /path\\x1b\n  b");
+    free(text);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_pipe_gets_all_and_a_terminal_what_fits),
+        cmocka_unit_test(a_name_stays_whole_and_a_wide_letter_too),
+        cmocka_unit_test(a_word_longer_than_a_line_is_broken_and_nothing_harmful_passes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
