@@ -35,6 +35,9 @@ int command_line_refuse_command(const char *name)
     const char *names[OPTION_COUNT_MAX];
     for (size_t i = 0; i < command_count(); i++)
         names[i] = command_get(i)->name;
+    if (strcmp(name, "stop") == 0)
+        return print_usage(
+            "unknown command `stop`; `pause` holds a job, `cancel` ends a run, `service remove` the agent");
     const char *near = nearest_find(name, names, command_count());
     if (near)
         return print_usage("unknown command `%s`; did you mean `%s`?", name, near);

@@ -20,7 +20,6 @@ static const struct {
     {"delete", "rm"},
     {"del", "rm"},
     {"remove", "rm"},
-    {"stop", "service"},
     {"start", "agent"},
     {"daemon", "agent"},
     {"create", "add"},

@@ -159,7 +159,7 @@ class Crontabs(unittest.TestCase):
             file.write(f"0 3 * * * {nobody} true\n0 3 * * * root true\n")
         done = self.say("import", "crontab", path, "--user-field", "--diff")
         self.assertIn(f"there is no user {nobody} on this machine", done.stdout)
-        self.assertIn("2 lines: 1 jobs, 0 settings, 1 not carried over", done.stderr)
+        self.assertIn("2 lines: 1 job, 1 not carried over", done.stderr)
 
 
 def needs_quotes(text):

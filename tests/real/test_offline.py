@@ -143,7 +143,7 @@ jobs:
 
     def test_an_imported_crontab_is_a_job_file(self):
         done = self.run_it("import", "crontab", "--user", "root", self.write("tab", CRONTAB), status=5)
-        self.assertIn("1 jobs, 1 settings, 1 not carried over", done.stderr)
+        self.assertIn("1 job, 1 setting, 1 not carried over", done.stderr)
         self.assertIn("1 job, all fine", self.run_it("check", "-", stdin=done.stdout).stdout)
         shown = self.run_it("import", "crontab", "--user", "root", self.write("tab", CRONTAB), "--node", "here", "--diff",
                             status=5).stdout
@@ -189,7 +189,7 @@ jobs:
         self.run_it("check", "-", stdin=made)
         each = self.run_it("import", "crontab", "--user", "root", parts, status=5)
         self.assertIn(".root.a_two:\n", each.stdout)
-        self.assertIn("3 lines: 2 jobs, 0 settings, 1 not carried over", each.stderr)
+        self.assertIn("3 lines: 2 jobs, 1 not carried over", each.stderr)
 
 
 if __name__ == "__main__":

@@ -87,7 +87,10 @@ class Words(story.Story):
                              ((*add, "x", "--cron", "daily", "--", "true"), "did you mean @daily?"),
                              ((*add, "a", "--after", "bakcup", "--", "true"), "did you mean backup?"),
                              ((*add, "b", "--node", "nsa", "--", "true"), "nsa is no member; did you mean nas?"),
-                             ((*add, "c", "--where", "role=storrage", "--", "true"), "did you mean role=storage?")):
+                             ((*add, "c", "--where", "role=storrage", "--", "true"), "did you mean role=storage?"),
+                             (("label", "nas", "role=storrage"), "c may run there now"),
+                             (("label", "nas", "role-"), "c may no longer run there"),
+                             (("stop",), "`pause` holds a job")):
             self.assertIn(meant, one.run(*typed, status=None).stderr)
         self.assertIn("there is no key `schedule`; did you mean `cron`?",
                       one.run("check", "-", stdin="katydid: 1\njobs: {a: {schedule: x}}", status=fleet.FAILED).stderr)

@@ -79,12 +79,27 @@ static void begin_page(const char *folder, const char *name, const char *date)
     printf(".TH %s 1 %s \"katydid %s\"\n.ad l\n.nh\n.SH NAME\n%s \\- ", name, date, KATYDID_VERSION, name);
 }
 
+// Line by line as they are: a sample of YAML depends on its blanks.
+static void print_details(const char *details)
+{
+    char line[128];
+    fputs(".SH DESCRIPTION\n.nf\n", stdout);
+    for (size_t size; *details; details += size + (details[size] == '\n')) {
+        size = strcspn(details, "\n");
+        snprintf(line, sizeof line, "%.*s", (int)size, details);
+        print_between("", line, "\n");
+    }
+    fputs(".fi\n", stdout);
+}
+
 static void print_command(const struct command *command)
 {
     print_between("", command->help, "\n.SH SYNOPSIS\n");
     print_between("\\fBkatydid ", command->name, "\\fR");
     print_between(command->option_count && !command->takes_rest ? " [OPTION]... " : " ",
                   command->arguments.usage, "\n");
+    if (command->details)
+        print_details(command->details);
     print_options("OPTIONS", command);
     print_options("OPTIONS OF ALL COMMANDS", &command_global);
     print_between(".SH EXAMPLE\nkatydid ", command->example, "\n.SH SEE ALSO\n.BR katydid (1)\n");

@@ -270,8 +270,10 @@ static int print_result(const struct task *task)
         print_notice("read as %s does (%s%s); --dialect says otherwise", task->source.dialect->daemon,
                      task->sign ? "there is " : "no daemon is installed", task->sign ? task->sign : "");
     print_notes(buffer_view(&import->notes));
-    print_notice("%zu lines: %zu jobs, %zu settings, %zu not carried over%s", import->line_count,
-                 import->job_count, import->setting_count, import->left_count,
+    print_notice("%s: %s, %s%s%zu not carried over%s", print_count(import->line_count, "line").text,
+                 print_count(import->job_count, "job").text,
+                 import->setting_count ? print_count(import->setting_count, "setting").text : "",
+                 import->setting_count ? ", " : "", import->left_count,
                  import->left_count ? "; --diff shows each with its reason" : "");
     tell_of_old(task);
     return import->left_count ? COMMAND_PARTIAL : COMMAND_DONE;

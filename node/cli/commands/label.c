@@ -75,6 +75,22 @@ static void print_labels(const struct command_line *line, const char *name, cons
         print_line("  %s=%s", labels->items[i].key, labels->items[i].value);
 }
 
+struct moving { // jobs, with the labels of a node
+    const struct directory_node *node;
+    const struct labels *after;
+};
+
+static int tell_of_job(void *context, const struct job_view *view)
+{
+    const struct moving *moving = context;
+    const struct definition *definition = &view->signed_.definition;
+    bool is_in = labels_cover(moving->after, &definition->where);
+    if (is_in != labels_cover(&moving->node->labels, &definition->where) &&
+        (!definition->node[0] || strcmp(definition->node, moving->node->name) == 0))
+        print_notice("%s may %s", name_short_job(view->job), is_in ? "run there now" : "no longer run there");
+    return COMMAND_DONE;
+}
+
 static int label(const struct command_line *line, struct session *session)
 {
     const struct directory_node *node;
@@ -95,9 +111,10 @@ static int label(const struct command_line *line, struct session *session)
     record.labels = labels;
     nodes_sign(session, &record, session_add(session));
     status = session_put(session);
-    if (status == COMMAND_DONE)
-        print_labels(line, node->name, &labels);
-    return status;
+    if (status != COMMAND_DONE)
+        return status;
+    print_labels(line, node->name, &labels);
+    return job_view_each(&session->client, &session->trust, tell_of_job, &(struct moving){node, &labels});
 }
 
 int commands_label(const struct command_line *line)

@@ -120,17 +120,12 @@ static void ask_jobs(struct overview *overview)
     }
 }
 
-static const char *plural(size_t count)
-{
-    return count == 1 ? "" : "s";
-}
-
 static void print_head(const struct control_status *status)
 {
     unsigned away = status->members_dead, all = status->members_alive + status->members_suspect + away;
-    char *text = print_new("%s  %u machine%s%s%s; %u job%s%s; %s", status->fleet_name, all, plural(all),
+    char *text = print_new("%s  %s%s%s; %s%s; %s", status->fleet_name, print_count(all, "machine").text,
                            away ? print_format(", %u away", away).text : "",
-                           status->drained ? ", this one drained" : "", status->jobs, plural(status->jobs),
+                           status->drained ? ", this one drained" : "", print_count(status->jobs, "job").text,
                            status->jobs_paused ? print_format(", %u paused", status->jobs_paused).text : "",
                            status->problem_count ? "this needs you:" : "all is well");
     wrap_line("", text, 2);

@@ -145,6 +145,11 @@ struct print_text print_size(uint64_t size_bytes)
     return print_format("%.*f %s", unit ? 1 : 0, amount, UNITS[unit]);
 }
 
+struct print_text print_count(uint64_t count, const char *noun)
+{
+    return print_format("%llu %s%s", (unsigned long long)count, noun, count == 1 ? "" : "s");
+}
+
 struct print_text print_hex(const void *id, size_t size)
 {
     struct print_text hex;

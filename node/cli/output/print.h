@@ -38,7 +38,8 @@ void print_append(struct buffer *out, const char *format, ...)
 struct print_text print_duration(int64_t ms); // "2 ms", "8.1s", "3m40s", "2h05m", "3d4h"
 // "in 90s", "26h ago", "in 2d", "now": rounded, in the largest unit of which there are two.
 struct print_text print_relative(int64_t at_ms, int64_t now_ms);
-struct print_text print_size(uint64_t size_bytes); // "512 B", "1.4 MiB"
+struct print_text print_size(uint64_t size_bytes);               // "512 B", "1.4 MiB"
+struct print_text print_count(uint64_t count, const char *noun); // "1 job", "2 jobs"
 struct print_text print_hex(const void *id, size_t size);
 const char *print_confined(enum member_confined confined);
 
