@@ -47,7 +47,7 @@ set(planted core_step envelope_verify_next table_add table_job_is_paused known_f
             ledger_writer_claim known_mark_running judge_acked claims_compare replication_record anti_entropy_tick
             ask_fleet recovery_known recovery_of_due discovery_heard discovery_moved twin_heard twin_received twin_load
             clock_follow learn_row queue_add queue_remove runs_signal schedule_waits_for_nothing admission_give_up
-            known_is_handed_over rollout_of handover_tell
+            rollout_of
             book_set_members permits_add permits_list)
 list(TRANSFORM planted PREPEND "LINKER:--wrap=")
 add_executable(sim_planted planted.c plants.c)

@@ -82,9 +82,7 @@ enum {
     BOOKS_ASK_NOBODY,
     ADOPTED_HOLD_NOTHING,
     HOLDERS_ARE_NOT_LISTED,
-    EXECUTORS_ARE_NOT_ASKED,
     FAILED_PARTS_COUNT_AS_OK,
-    TELLS_ARE_NOT_REPEATED,
 };
 
 const struct plant plants[] = {
@@ -149,12 +147,8 @@ const struct plant plants[] = {
                                   .is_slow = true},
     [HOLDERS_ARE_NOT_LISTED - 1] = {"unlisted", 8, "a node tells the owner of a group only what it waits for",
                                     .is_slow = true},
-    [EXECUTORS_ARE_NOT_ASKED - 1] = {"executor", 8, "who takes a job asks nobody that was handed a run of it",
-                                     .is_slow = true},
     [FAILED_PARTS_COUNT_AS_OK - 1] = {"whole", 5, "a due time is ok though some of its parts failed",
                                       .is_slow = false},
-    [TELLS_ARE_NOT_REPEATED - 1] = {"untold", 8, "an executor is told once, whether it heard or not",
-                                    .is_slow = true},
 };
 const size_t plant_count = COUNT_OF(plants);
 
@@ -557,13 +551,6 @@ struct permit_list __wrap_permits_list(struct permits *permits, const char *grou
     return list;
 }
 
-WRAP(bool, known_is_handed_over, const struct known_attempt *attempt);
-
-bool __wrap_known_is_handed_over(const struct known_attempt *attempt)
-{
-    return !is_planted(EXECUTORS_ARE_NOT_ASKED) && __real_known_is_handed_over(attempt);
-}
-
 WRAP(struct rollout, rollout_of, const struct known *known, const struct definition *definition,
      const struct known_due *whole);
 
@@ -576,14 +563,4 @@ struct rollout __wrap_rollout_of(const struct known *known, const struct definit
         rollout.failed_count = rollout.fresh_count = 0;
     }
     return rollout;
-}
-
-WRAP(void, handover_tell, struct schedule *schedule);
-
-void __wrap_handover_tell(struct schedule *schedule)
-{
-    for (size_t i = 0; is_planted(TELLS_ARE_NOT_REPEATED) && i < schedule->handover.count; i++)
-        if (schedule->handover.items[i].state == HANDOVER_TOLD)
-            schedule->handover.items[i].next_ms = UINT64_MAX;
-    __real_handover_tell(schedule);
 }

@@ -23,25 +23,27 @@ static void occupy(struct sim *sim, const struct sim_node *node)
                                                   .work = {"for=600000"}});
 }
 
+// Now, or when the owner is gone.
 static bool keeps(struct sim_node *owner, const struct sim_node *node)
 {
+    struct jobs *jobs = &owner->core->jobs;
     struct owner_rank rank;
-    assert_true(replication_find_keepers(&owner->core->ledger, "main/work", &rank));
-    return node_id_is_among(&node->identity->id, rank.nodes, rank.count);
+    owner_rank(jobs, jobs_find(jobs, "main/work"), &owner->identity->id, 1, &rank);
+    return node == owner || node_id_is_among(&node->identity->id, rank.nodes, rank.count);
 }
 
 // Each node has one slot. All are taken but that of one which is no keeper: a take would not ask it by rank.
-static struct world begin(struct sim_job job)
+static struct world begin_since(const char *switched_on, struct sim_job job)
 {
     static const struct resources_item slot = {RESOURCES_SLOTS, 1};
-    struct world world = {.sim = sim_new(11, NODE_COUNT, story_time("2026-09-22 10:00:00"))};
+    struct world world = {.sim = sim_new(11, NODE_COUNT, story_time(switched_on))};
     struct sim *sim = world.sim;
     sim->check->is_strict = true;
     for (size_t i = 0; i < NODE_COUNT; i++) {
         sim->nodes[i]->capacity = (struct resources){&slot, 1};
         sim_node_switch_on(sim->nodes[i]);
     }
-    sim_run(sim, SECONDS(15));
+    story_until(sim, "2026-09-22 10:00:15");
     job.name = "work";
     job.at_ms = job.every_ms || job.waits ? 0 : story_time("2026-09-22 10:01:00");
     job.work[0] = job.work[0] ? job.work[0] : "for=20000";
@@ -54,6 +56,11 @@ static struct world begin(struct sim_job job)
         else
             occupy(sim, sim->nodes[i]);
     return world;
+}
+
+static struct world begin(struct sim_job job)
+{
+    return begin_since("2026-09-22 10:00:00", job);
 }
 
 struct told {
@@ -155,6 +162,22 @@ static void the_owner_dies_at_any_moment(void **state)
 {
     (void)state;
     befall(owner_dies, 1);
+}
+
+// Within an hour of their coming all nodes are asked, whatever they have to do with the job.
+static void who_takes_the_job_asks_an_executor_that_has_long_been_there(void **state)
+{
+    (void)state;
+    for (enum moment moment = TOLD; moment <= STARTED; moment++) {
+        const struct world world =
+            begin_since("2026-09-22 08:55:00", (struct sim_job){.work = {"for=700000"}}); // outlasts the hogs
+        go_to(&world, moment);
+        owner_dies(&world);
+        sim_run(world.sim, MINUTES(25));
+        assert_int_equal(story_starts(world.sim, "work"), 1);
+        assert_int_equal(ask(world.sim).run.status, LEDGER_OK);
+        story_end(world.sim);
+    }
 }
 
 static void owner_restarts(const struct world *world)
@@ -395,6 +418,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_busy_owner_hands_a_run_to_who_has_room),
         cmocka_unit_test(the_owner_dies_at_any_moment),
+        cmocka_unit_test(who_takes_the_job_asks_an_executor_that_has_long_been_there),
         cmocka_unit_test(the_owner_starts_anew_at_any_moment),
         cmocka_unit_test(the_executor_dies_at_any_moment),
         cmocka_unit_test(the_executor_starts_anew_at_any_moment),
