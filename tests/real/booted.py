@@ -1,0 +1,195 @@
+# booted.py - the service under real init systems, in machines that boot; tools/check-services runs it.
+import json
+import os
+import re
+import shutil
+import subprocess
+import time
+
+import fleet
+import history
+import network
+import processes
+import story
+
+
+class Machine:
+    """A copy of a system, booted by systemd-nspawn, with the bare program in /opt and nothing else of ours."""
+
+    def __init__(self, test, name):
+        self.node, self.system, self.boots = test.fleet.node(name), test.system, None
+        self.root = self.node.directory
+        self.cgroup = f"{cgroup_mount()}/katydid-booted-{os.getpid()}-{name}"
+        subprocess.run(["cp", "-ax", f"{os.environ['KATYDID_SYSTEMS']}/{self.system}", self.root], check=True)
+        shutil.copy(fleet.BINARY, f"{self.root}/opt/katydid")
+        for library in re.findall(r"=> (/\S+)", subprocess.run(["ldd", fleet.BINARY], capture_output=True, text=True).stdout):
+            if not os.path.exists(self.root + library):
+                shutil.copy(library, self.root + library)
+        with open(f"{self.root}/etc/hostname", "w", encoding="ascii") as file:
+            file.write(name + "\n")
+        os.mkdir(self.cgroup)
+        test.addCleanup(self.remove)
+        self.boot()
+
+    def boot(self):
+        def enter():
+            with open(f"{self.cgroup}/cgroup.procs", "w", encoding="ascii") as file:
+                file.write("0")
+        with open(self.node.log, "ab") as log:
+            self.boots = subprocess.Popen(
+                ["systemd-nspawn", "--boot", "--register=no", "--keep-unit", "--console=read-only", "--resolv-conf=off",
+                 "--system-call-filter=landlock_create_ruleset landlock_add_rule landlock_restrict_self",
+                 "--timezone=off", f"--network-namespace-path=/run/netns/{self.node.prefix[-1]}", "-D", self.root],
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=enter,
+                env={**os.environ, "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"})
+        is_up = {"systemd": "systemctl is-system-running | grep -qx 'running\\|degraded'",
+                 "openrc": "grep -qx default /run/openrc/softlevel && ! pgrep -x openrc"}[self.system]
+        fleet.wait_until(lambda: self.init() and self.holds(is_up), 120, f"{self.node} has booted")
+
+    def init(self):
+        return next((pid for pid in processes.children_of(self.boots.pid) if processes.name_of(pid) in ("init", "systemd")), None)
+
+    def shell(self, line, stdin=""):
+        return subprocess.run(["nsenter", "-t", str(self.init()), "-a", "env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+                               "sh", "-c", line], input=stdin, capture_output=True, text=True, timeout=400, check=False)
+
+    def holds(self, line):
+        return self.shell(line).returncode == 0
+
+    def type(self, line, stdin=""):
+        answer = self.shell(line, stdin)
+        assert answer.returncode == 0, f"{self.node}# {line}: exit {answer.returncode}\n{answer.stdout}{answer.stderr}"
+        print(f"    {self.node}# {line}\n" + "".join(f"      {said[:150]}\n" for said in answer.stdout.splitlines()), end="")
+        return answer.stdout
+
+    def wait(self, line):
+        fleet.wait_until(lambda: self.holds(line), 90, f"{self.node}# {line}")
+
+    def reboot(self):
+        self.shell("reboot")
+        self.boots.wait(120)
+        self.boot()
+
+    def remove(self):
+        if self.boots.poll() is None and self.init():
+            processes.send(self.init(), 9)
+        self.boots.wait(60)
+        for folder, _, _ in os.walk(self.cgroup, topdown=False):
+            os.rmdir(folder)
+
+
+def cgroup_mount():
+    return next(path for path in ("/sys/fs/cgroup", "/sys/fs/cgroup/unified") if os.path.exists(f"{path}/cgroup.procs"))
+
+
+class Booted:
+    network_kind = network.Namespaces
+    system = reload = None
+
+    def begin_long_job(self, machine, name):
+        machine.type(f"katydid add {name} --every 30d --node {machine.node} --user root --shell "
+                     f"'echo $$ >> /opt/{name}.starts; echo begin; until [ -e /opt/{name}.gate ]; do sleep 0.1; done; echo end'"
+                     f" > /dev/null && katydid run {name}")
+        machine.wait(f"test -e /opt/{name}.starts")
+
+    def end_long_job(self, machine, name):
+        machine.type(f"touch /opt/{name}.gate")
+        machine.wait(f"katydid runs {name} | grep -w ok")
+        self.assertEqual(machine.type(f"katydid logs {name}; wc -l < /opt/{name}.starts").split(), ["begin", "end", "1"])
+
+    def test_from_empty_machines_to_members_that_come_back(self):
+        nas, pi = Machine(self, "nas"), Machine(self, "pi")
+        nas.type("/opt/katydid init --service")
+        begun = time.monotonic()
+        pi.type("/opt/katydid join - --service", stdin=nas.shell("katydid invite").stdout)
+        nas.wait("katydid members | grep 'pi.*alive'")
+        self.report("from the token to a member", time.monotonic() - begun, "s")
+        self.assertEqual(nas.type("katydid --json members").count('"confined": "full"'), 2)
+        nas.type("katydid add up --boot --node pi --user root --shell 'echo up >> /opt/boots' > /dev/null")
+        pi.wait("katydid show up")
+        begun = time.monotonic()
+        pi.reboot()
+        pi.wait("test -s /opt/boots")
+        nas.wait("katydid members | grep 'pi.*alive'")
+        self.report("from reboot to a member", time.monotonic() - begun, "s")
+
+        self.begin_long_job(nas, "long")
+        nas.type(self.reload)
+        nas.type("echo newer >> /opt/katydid && /opt/katydid service install && cmp /opt/katydid /proc/$(cat /var/lib/katydid/lock)/exe")
+        self.end_long_job(nas, "long")
+
+        nas.type("kill -9 $(cat /var/lib/katydid/lock)")
+        nas.wait("katydid jobs")
+        pi.type("katydid leave")
+        pi.reboot()
+        self.assertFalse(pi.holds("pgrep -f 'katydid.agen[t]'"))
+        pi.type("katydid join - --anew --service", stdin=nas.shell("katydid invite").stdout)
+        nas.wait("katydid members | grep 'pi.*alive'")
+
+        nas.type("katydid service remove")
+        self.assertFalse(nas.holds("katydid jobs"))
+        self.assertEqual(nas.type("find /etc -name '*katydid*'"), "")
+        nas.reboot()
+        self.assertFalse(nas.holds("katydid jobs"))
+
+    def test_a_node_older_than_its_service_with_options_and_a_job_that_does_what_it_could_under_cron(self):
+        nas = Machine(self, "nas")
+        self.assertIn("katydid service install", nas.type("/opt/katydid init"))
+        nas.type("echo 'KATYDID_OPTIONS=\"--slots 3 --no-beacon\"' > /etc/default/katydid; /opt/katydid service install")
+        self.assertIn("slots 0/3", nas.type("katydid queue"))
+        self.assertIn('"confined": "full"', nas.shell("katydid --json members").stdout)
+        nas.type("useradd -m anna && echo 'anna ALL=NOPASSWD: ALL' > /etc/sudoers.d/anna")
+        nas.type("katydid add habits --every 30d --user anna --privileges gain --background keep --shell "
+                 "'touch ~/a /tmp/a && sudo touch /etc/a && (sleep 777 &)' > /dev/null && katydid run habits --wait")
+        nas.type(f"{self.restart} && ls /tmp/a /etc/a && pgrep -f 'sleep 77[7]'")
+        nas.wait("katydid run habits --wait")
+
+
+class Systemd(Booted, story.Story):
+    system, reload, restart = "systemd", "systemctl reload katydid", "systemctl restart katydid"
+
+    def test_a_restart_waits_for_running_jobs_and_the_agent_has_its_cgroup(self):
+        nas = Machine(self, "nas")
+        nas.type("/opt/katydid init --service > /dev/null; systemd-analyze verify --man=no katydid.service")
+        self.begin_long_job(nas, "long")
+        nas.type("systemctl restart --no-block katydid")
+        nas.wait("journalctl -u katydid | grep 'stopping when no job runs'")
+        self.end_long_job(nas, "long")
+        nas.wait("systemctl is-active katydid")
+        self.assertIn("frozen by cgroup", nas.type("journalctl -u katydid -o cat"))
+
+    def test_debian_12_becomes_13_below_a_running_node(self):
+        nas = Machine(self, "nas")
+        if not nas.holds("grep -q bookworm /etc/os-release"):
+            self.skipTest("this is not Debian 12")
+        nas.type("/opt/katydid init --service > /dev/null && useradd -m anna")
+        nas.type("katydid add tick --every 10s --catch-up none --user anna -- id > /dev/null")
+        self.begin_long_job(nas, "long")
+        subprocess.run(["nsenter", "-t", str(nas.init()), "--mount", "--pid", "sh", "-c",  # with this machine's network
+                        "sed -i s/bookworm/trixie/ /etc/apt/sources.list && apt-get update && DEBIAN_FRONTEND=noninteractive "
+                        "apt-get -y -o Dpkg::Options::=--force-unsafe-io --no-install-recommends dist-upgrade"],
+                       check=True, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+        nas.type("grep trixie /etc/os-release && systemctl --version | head -1 && systemctl reload katydid")
+        self.end_long_job(nas, "long")
+        rows = json.loads(nas.shell("katydid --json runs tick --limit 1000").stdout)["items"]
+        self.report("due times meanwhile", history.check_every_due_time_once(rows, 10000))
+        self.assertEqual(set(history.outcomes(rows)) - {"open"}, {"ok"})
+        nas.reboot()
+        nas.wait("katydid run tick --wait")
+
+    def test_a_port_that_is_taken_is_said_and_waited_out(self):
+        nas = Machine(self, "nas")
+        nas.type("/opt/katydid init --dir /opt/other > /dev/null; systemd-run --unit other --service-type notify "
+                 "/opt/katydid agent --dir /opt/other --listen 0.0.0.0:5289")
+        nas.type("echo 'KATYDID_OPTIONS=\"--listen 0.0.0.0:5289\"' > /etc/default/katydid")
+        self.assertIn("`journalctl -u katydid` says why", nas.type("! /opt/katydid init --service 2>&1"))
+        nas.type("systemctl stop other")
+        nas.wait("katydid jobs")
+
+
+class Openrc(Booted, story.Story):
+    system, reload, restart = "openrc", "rc-service katydid reload", "rc-service katydid restart"
+
+
+if __name__ == "__main__":
+    story.main()
