@@ -84,7 +84,7 @@ def cgroup_mount():
 
 class Booted:
     network_kind = network.Namespaces
-    system = reload = None
+    system = reload = restart = log = None
 
     def begin_long_job(self, machine, name):
         machine.type(f"katydid add {name} --every 30d --node {machine.node} --user root --shell "
@@ -104,7 +104,7 @@ class Booted:
         pi.type("/opt/katydid join - --service", stdin=nas.shell("katydid invite").stdout)
         nas.wait("katydid members | grep 'pi.*alive'")
         self.report("from the token to a member", time.monotonic() - begun, "s")
-        self.assertEqual(nas.type("katydid --json members").count('"confined": "full"'), 2)
+        self.assertEqual(nas.shell("katydid --json members").stdout.count('"confined": "full"'), 2)
         nas.type("katydid add up --boot --node pi --user root --shell 'echo up >> /opt/boots' > /dev/null")
         pi.wait("katydid show up")
         begun = time.monotonic()
@@ -144,18 +144,23 @@ class Booted:
         nas.type(f"{self.restart} && ls /tmp/a /etc/a && pgrep -f 'sleep 77[7]'")
         nas.wait("katydid run habits --wait")
 
+    def test_a_restart_of_the_service_waits_for_running_jobs(self):
+        nas = Machine(self, "nas")
+        nas.type("/opt/katydid init --service > /dev/null")
+        self.begin_long_job(nas, "long")
+        nas.type(f"({self.restart} && touch /opt/restarted) > /dev/null 2>&1 &")
+        nas.wait(f"{self.log} | grep 'stopping when no job runs'")
+        self.end_long_job(nas, "long")
+        nas.wait("test -e /opt/restarted && katydid jobs")
+
 
 class Systemd(Booted, story.Story):
     system, reload, restart = "systemd", "systemctl reload katydid", "systemctl restart katydid"
+    log = "journalctl -u katydid"
 
-    def test_a_restart_waits_for_running_jobs_and_the_agent_has_its_cgroup(self):
+    def test_the_unit_is_sound_and_the_agent_has_its_cgroup(self):
         nas = Machine(self, "nas")
-        nas.type("/opt/katydid init --service > /dev/null; systemd-analyze verify --man=no katydid.service")
-        self.begin_long_job(nas, "long")
-        nas.type("systemctl restart --no-block katydid")
-        nas.wait("journalctl -u katydid | grep 'stopping when no job runs'")
-        self.end_long_job(nas, "long")
-        nas.wait("systemctl is-active katydid")
+        self.assertEqual(nas.type("/opt/katydid init --service > /dev/null; systemd-analyze verify --man=no katydid.service 2>&1"), "")
         self.assertIn("frozen by cgroup", nas.type("journalctl -u katydid -o cat"))
 
     def test_debian_12_becomes_13_below_a_running_node(self):
@@ -189,6 +194,7 @@ class Systemd(Booted, story.Story):
 
 class Openrc(Booted, story.Story):
     system, reload, restart = "openrc", "rc-service katydid reload", "rc-service katydid restart"
+    log = "cat /var/log/katydid.log"
 
 
 if __name__ == "__main__":

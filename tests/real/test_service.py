@@ -67,6 +67,9 @@ class Service(story.Story):
         self.assertIn("started by hand", self.refusal("service", "install", "systemd"))
         self.node.stop()
 
+        self.shell("mkdir -p /run/systemd/system")
+        self.assertIn("`systemctl start katydid.service` starts it", self.node.run("jobs", status=fleet.NO_AGENT).stderr)
+        self.shell("rm -r /run/systemd")
         self.assertIn("so does the node", self.node.run("service", "remove", "systemd").stdout)
         self.assertEqual(self.shell("find /etc -name '*katydid*'; ls /var/lib/katydid/runner/pin"), "/var/lib/katydid/runner/pin")
 

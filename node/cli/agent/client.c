@@ -10,6 +10,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "node/cli/agent/manager.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
@@ -37,6 +38,10 @@ static int refuse_connect(const char *directory, int error)
                             "no node lives at %s: `katydid init` makes a fleet, `katydid join` with a token "
                             "of `katydid invite` enters one; or name another place with --dir",
                             directory);
+    const struct manager *manager = manager_find_running();
+    if (manager && manager_serves(manager, directory))
+        return print_status(COMMAND_NO_AGENT, "no agent runs at %s; `%s` says why, `%s` starts it", directory,
+                            manager->log, manager->start);
     return print_status(COMMAND_NO_AGENT, "no agent runs at %s; start it with `katydid agent --dir %s`",
                         directory, directory);
 }

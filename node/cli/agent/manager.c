@@ -1,7 +1,14 @@
 #include "node/cli/agent/manager.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "node/cli/agent/place.h"
+#include "node/cli/output/print.h"
+#include "node/io/file.h"
+
+enum { FILE_SIZE_MAX = 64 * 1024 };
 
 #define HEAD MANAGER_MARK ". Options of the agent: KATYDID_OPTIONS in " MANAGER_OPTIONS_FILE ".\n"
 
@@ -60,6 +67,13 @@ static const char OPENRC[] =
     "\n"
     "start_pre() {\n"
     "\t[ ! -e @DIR@/runner/left ] || { eerror \"this node has left its fleet\"; return 1; }\n"
+    "}\n"
+    "\n"
+    "# A restart waits until no job runs, for five minutes at most. A stop ends them.\n"
+    "stop_pre() {\n"
+    "\t[ \"$RC_CMD\" = restart ] && supervise-daemon \"$RC_SVCNAME\" --signal USR1 &&\n"
+    "\t\ttimeout 330 flock @DIR@/lock true\n"
+    "\treturn 0\n"
     "}\n"
     "\n"
     "reload() {\n"
@@ -148,6 +162,38 @@ const struct manager *manager_find_running(void)
         if (access(MANAGERS[i].sign, F_OK) == 0)
             return &MANAGERS[i];
     return NULL;
+}
+
+bool manager_has_package(const struct manager *manager)
+{
+    return manager == manager_find("systemd") &&
+           (access("/usr/lib/systemd/system/katydid.service", F_OK) == 0 ||
+            access("/lib/systemd/system/katydid.service", F_OK) == 0);
+}
+
+static bool has_words(const char *path, const char *words)
+{
+    struct buffer text = {0};
+    (void)file_load(path, FILE_SIZE_MAX, &text);
+    buffer_add_u8(&text, 0);
+    bool has = strstr((const char *)text.data, words) != NULL;
+    buffer_deinit(&text);
+    return has;
+}
+
+bool manager_has_foreign_file(const struct manager *manager)
+{
+    return access(manager->file, F_OK) == 0 && !has_words(manager->file, MANAGER_MARK);
+}
+
+bool manager_serves(const struct manager *manager, const char *directory)
+{
+    if (access(manager->file, F_OK) != 0)
+        return manager_has_package(manager) && strcmp(directory, PLACE_SYSTEM_DIR) == 0;
+    char *words = print_new("--dir %s ", directory);
+    bool serves = has_words(manager->file, words);
+    free(words);
+    return serves;
 }
 
 bool manager_is_plain_path(const char *path)

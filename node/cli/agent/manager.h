@@ -27,6 +27,10 @@ struct manager {
 const struct manager *manager_find(const char *name);
 const struct manager *manager_find_running(void);
 
+bool manager_has_package(const struct manager *manager); // that brought a file for it, for root's usual node
+bool manager_has_foreign_file(const struct manager *manager);
+bool manager_serves(const struct manager *manager, const char *directory); // by its own file or a package's
+
 // Can it stand in each of the files as it is?
 bool manager_is_plain_path(const char *path);
 // Appends the file for this program and this directory of a node, which are plain paths.

@@ -195,8 +195,6 @@ static void print_made(const struct command_line *line, const struct making *mak
     char *advice = service_advice(line, directory);
     if (advice)
         print_line("next       %s", advice);
-    print_line("%s       katydid add hello --every 1m%s --shell \"echo hello\"", advice ? "    " : "next",
-               place_user() ? "" : " --user root");
     free(advice);
 }
 
@@ -237,5 +235,10 @@ int commands_init(const struct command_line *line)
         return print_usage(
             "--passphrase-file opens a backup: add --from FILE, or for new keys write --passphrase");
     int status = restores ? restore_fleet(line) : make_fleet(line);
-    return status == COMMAND_DONE ? service_finish(line) : status;
+    if (status == COMMAND_DONE)
+        status = service_finish(line);
+    if (status == COMMAND_DONE && !restores && !command_line_has(line, "json"))
+        print_line("%s       katydid add hello --every 1m%s --shell \"echo hello\"",
+                   command_line_has(line, "service") ? "next" : "    ", place_user() ? "" : " --user root");
+    return status;
 }

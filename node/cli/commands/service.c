@@ -101,16 +101,6 @@ static bool has_content(const char *path, struct bytes content)
     return has;
 }
 
-// False where there is no such file.
-static bool lacks(const char *path, const char *words)
-{
-    struct buffer text = {0};
-    bool is = file_load(path, SAID_SIZE_MAX, &text) == 0 &&
-              (!text.size || !memmem(text.data, text.size, words, strlen(words)));
-    buffer_deinit(&text);
-    return is;
-}
-
 // Whole or not at all, and never into the file of a program that runs.
 static int put_file(const char *path, struct bytes content, mode_t mode)
 {
@@ -181,7 +171,7 @@ static int open_service(const struct command_line *line, const char *manager, st
         return status;
     if (geteuid() != 0)
         return print_failure("only root makes and removes services: type it again with sudo in front");
-    if (lacks(ret_service->manager->file, MANAGER_MARK))
+    if (manager_has_foreign_file(ret_service->manager))
         return print_failure("%s was not made by katydid and is left as it is: move it away first",
                              ret_service->manager->file);
     umask(022);
@@ -212,22 +202,12 @@ static bool has_agent(const struct service *service)
     return has;
 }
 
-static bool has_packaged_unit(const struct service *service)
-{
-    return service->manager == manager_find("systemd") &&
-           (access("/usr/lib/systemd/system/katydid.service", F_OK) == 0 ||
-            access("/lib/systemd/system/katydid.service", F_OK) == 0);
-}
-
 // ---- install ----
 
 // A machine has one service, and it is not taken from the node that has it.
 static int check_same_node(const struct service *service)
 {
-    char *words = print_new("--dir %s ", service->directory);
-    bool is_other = lacks(service->manager->file, words);
-    free(words);
-    if (is_other)
+    if (access(service->manager->file, F_OK) == 0 && !manager_serves(service->manager, service->directory))
         return print_failure("%s is for another node than that of %s: `katydid service remove` first",
                              service->manager->file, service->directory);
     return COMMAND_DONE;
@@ -294,7 +274,7 @@ static void put_completion(const struct service *service)
 static int put_unit(const struct service *service)
 {
     const struct manager *manager = service->manager;
-    if (has_packaged_unit(service) && strcmp(service->program, PACKAGED_PROGRAM) == 0 &&
+    if (manager_has_package(manager) && strcmp(service->program, PACKAGED_PROGRAM) == 0 &&
         strcmp(service->directory, PLACE_SYSTEM_DIR) == 0 && access(manager->file, F_OK) != 0)
         return COMMAND_DONE;
     struct buffer text = {0};
@@ -418,7 +398,7 @@ char *service_advice(const struct command_line *line, const char *directory)
 static int remove_service(struct service *service)
 {
     const struct manager *manager = service->manager;
-    if (access(manager->file, F_OK) != 0 && !has_packaged_unit(service))
+    if (access(manager->file, F_OK) != 0 && !manager_has_package(manager))
         return print_status(COMMAND_NOT_FOUND, "there is no service katydid here; nothing was changed");
     int status = run_shell(manager->disable, "the service cannot be disabled");
     if (status == COMMAND_DONE && is_managed(service))
