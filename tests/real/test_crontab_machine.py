@@ -53,16 +53,17 @@ class Machine(story.Story):
     def test_a_command_finds_what_it_found_under_cron(self):
         self.start()
         self.put("/etc/environment", 'export PROXY="a b"\nPATH=/not/for/cron\n')
+        self.put("/etc/security/limits.d/files.conf", "# more\nroot - nofile 4096\n")
         text = ('HOME=/usr\nSHELL=/bin/bash\nMAILTO=ops@example.org\n'
                 '@yearly echo "$PWD|$HOME|$SHELL|$MAILTO|$PATH|$LANG|$PROXY|${BASH:+bash}"\n')
         done = self.imported("-", "--user", "root", stdin=text)
-        self.assertIn("not mailed", done.stderr)
+        self.assertRegex(done.stderr, "(?s)limits in /etc/security.*not mailed")
         self.node.run("apply", "-", stdin=done.stdout)
         self.node.run("run", "one.root.echo", "--wait")
         self.assertEqual(self.node.run("logs", "one.root.echo").stdout,
                          "/usr|/usr|/bin/bash|ops@example.org|/usr/bin:/bin|C|a b|bash\n")
-        done = self.imported("-", "--user", "root", stdin="HOME=/no/such\n@daily true\n")
-        self.assertIn("-:2: its home /no/such is missing", done.stderr)
+        done = self.imported("-", "--user", "daemon", stdin="HOME=/no/such\n@daily sudo -n true\n")
+        self.assertRegex(done.stderr, "(?s)-:2: its home /no/such is missing.*sudo works")
 
     def test_the_same_line_of_other_machines_and_users_is_another_job(self):
         self.start()

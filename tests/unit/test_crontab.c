@@ -135,7 +135,7 @@ static void each_daemon_reads_a_line_in_its_own_way(void **state)
         {"bsd", "@every_minute -s -q x", "@every_minute", "x"},
         {"debian", "@monthly 15 cron.monthly run-parts /x", NULL, "anacron"},
         {"debian", "1 5 cron.daily run-parts /x", NULL, "anacron"},
-        {"debian", "MAILTO=", NULL, "without a value"},
+        {"debian", "A='b' c", NULL, "quote"},
         {"busybox", "A=b", NULL, "ignores"},
         {"debian", CRONTAB_OFF "@daily x", "@daily", "x"},
     };
@@ -270,6 +270,8 @@ static void settings_mean_what_the_daemon_makes_of_them(void **state)
     const struct definition *job = import_as("busybox", "nas", TEXT);
     assert_true(job->busy == DEFINITION_BUSY_SKIP && job->gap == DEFINITION_GAP_SKIP &&
                 !job->environment_count);
+    import_as("debian", "nas", "MAILTO=\n@daily x\n");
+    assert_non_null(strstr((const char *)import.notes.data, "may never have run"));
     assert_int_equal(import_as("supercronic", "nas", "@daily x\nA=b\n")->environment_count, 1);
 }
 

@@ -269,6 +269,9 @@ static int print_result(const struct task *task)
     if (!command_line_has(task->line, "dialect"))
         print_notice("read as %s does (%s%s); --dialect says otherwise", task->source.dialect->daemon,
                      task->sign ? "there is " : "no daemon is installed", task->sign ? task->sign : "");
+    if (import->job_count && task->source.is_here && crontab_job_loses_limits(task->source.dialect))
+        print_notice(
+            "the limits in /etc/security do not hold for jobs; a line that needs one begins with `ulimit`");
     print_notes(buffer_view(&import->notes));
     print_notice("%s: %s, %s%s%zu not carried over%s", print_count(import->line_count, "line").text,
                  print_count(import->job_count, "job").text,

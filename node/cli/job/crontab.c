@@ -74,8 +74,6 @@ static const char *take_word(struct scan *scan)
 static const char *judge_value(const struct scan *scan, const char *value)
 {
     const char *closing = *value == '"' || *value == '\'' ? strchr(value + 1, *value) : NULL;
-    if (!*value && is(scan, CRONTAB_DIALECT_DEBIAN))
-        return "Debian's cron takes no setting without a value; write \"\"";
     if ((*value == '"' || *value == '\'') && (!closing || closing[1]) && scan->dialect->path)
         return "a value that begins with a quote has to end with the next one";
     return NULL;
@@ -106,6 +104,9 @@ static bool add_setting(const struct scan *scan, struct bytes name, const char *
     *setting = (struct crontab_setting){arena_text(scan->arena, name), unquote(scan, value), item->settings};
     item->settings = setting;
     item->kind = CRONTAB_SETTING;
+    if (!*value && is(scan, CRONTAB_DIALECT_DEBIAN))
+        item->note = "for a setting without a value cron before 3.0pl1-187 (Debian 12) ignores the whole "
+                     "file, so its jobs may never have run";
     return true;
 }
 

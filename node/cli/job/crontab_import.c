@@ -181,6 +181,15 @@ static void tell_missing_home(const struct reading *reading, const struct defini
     free(text);
 }
 
+// Of all habits this one gives the most away, so it is said where a line is seen to live on it.
+static void tell_sudo(const struct reading *reading, const struct definition *definition)
+{
+    if (strcmp(definition->user, "root") != 0 && name_fits("*sudo *", reading->item->command))
+        crontab_import_note(
+            reading->import,
+            "sudo works in these jobs by `privileges: gain`, which the policy of a machine may deny");
+}
+
 static void take_job(const struct reading *reading)
 {
     struct crontab_import *import = reading->import;
@@ -203,6 +212,7 @@ static void take_job(const struct reading *reading)
         crontab_import_note(import, "@reboot: it starts with the next boot, and keeps a slot while it runs "
                                     "(four a core; `agent --slots`)");
     tell_missing_home(reading, &job.definition);
+    tell_sudo(reading, &job.definition);
     job_yaml_print(&job.definition, job.definition.name, &import->yaml);
     *APPEND(import->jobs, import->job_count, import->job_capacity) = job;
 }
@@ -233,6 +243,8 @@ static void take_setting(const struct reading *reading)
         return;
     }
     map_line(reading, "env of the jobs below");
+    if (reading->item->note)
+        note_line(reading, reading->item->note);
     tell_setting(reading, setting->name, setting->value);
     reading->import->setting_count++;
 }

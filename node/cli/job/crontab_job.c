@@ -1,5 +1,6 @@
 #include "node/cli/job/crontab_job.h"
 
+#include <glob.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -67,6 +68,32 @@ const struct crontab_setting *crontab_job_read_session(const struct crontab_dial
     if (is_here && (is_debian || dialect->kind == CRONTAB_DIALECT_CRONIE))
         settings = read_variables("/etc/environment", arena, settings);
     return is_here && is_debian ? read_variables("/etc/default/locale", arena, settings) : settings;
+}
+
+static bool says_something(const char *path)
+{
+    struct buffer text = {0};
+    bool does = false;
+    (void)file_load(path, SESSION_SIZE_MAX, &text);
+    buffer_add_u8(&text, 0);
+    for (char *rest = (char *)text.data, *line; !does && (line = strsep(&rest, "\n"));)
+        does = strcspn(line, "#") > strspn(line, " \t");
+    buffer_deinit(&text);
+    return does;
+}
+
+bool crontab_job_loses_limits(const struct crontab_dialect *dialect)
+{
+    glob_t found;
+    if (dialect->kind != CRONTAB_DIALECT_DEBIAN && dialect->kind != CRONTAB_DIALECT_CRONIE)
+        return false;
+    bool does = says_something("/etc/security/limits.conf");
+    if (glob("/etc/security/limits.d/*.conf", 0, NULL, &found) != 0)
+        return does;
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        does |= says_something(found.gl_pathv[i]);
+    globfree(&found);
+    return does;
 }
 
 const char *crontab_job_judge_setting(const struct crontab_dialect *dialect,

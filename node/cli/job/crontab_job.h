@@ -25,6 +25,8 @@ struct crontab_job_source {
 // What PAM gives the commands of the daemon; where it is this machine's, /etc/environment and the locale.
 const struct crontab_setting *crontab_job_read_session(const struct crontab_dialect *dialect, bool is_here,
                                                        struct arena *arena);
+// Does PAM set limits for the commands of this machine's daemon? Jobs do not get those.
+bool crontab_job_loses_limits(const struct crontab_dialect *dialect);
 // Why a setting does not reach the commands; NULL: it does.
 const char *crontab_job_judge_setting(const struct crontab_dialect *dialect,
                                       const struct crontab_setting *setting);
