@@ -113,7 +113,7 @@ class Crontabs(unittest.TestCase):
             if is_job:
                 self.check_job(made.stdout, became[number][4:], kind, line)
             elif kind[0] == "setting":
-                self.assertRegex(became[number], "env of|not carried over")
+                self.assertRegex(became[number], "for the jobs below|not carried over")
             else:
                 self.assertIn("not carried over", became[number], line)
         self.assertIn(f" {jobs} jobs,", made.stderr)

@@ -261,7 +261,7 @@ static void the_habits_of_cron_are_said_once(void **state)
 static void settings_mean_what_the_daemon_makes_of_them(void **state)
 {
     (void)state;
-    static const char TEXT[] = "CRON_TZ=UTC\nRANDOM_DELAY=5\n0 9 * * * x\n";
+    static const char TEXT[] = "MAILTO=a\nCRON_TZ=UTC\nRANDOM_DELAY=5\n0 9 * * * x\n";
     assert_string_equal(import_as("debian", "nas", TEXT)->zone, "Europe/Berlin");
     assert_non_null(strstr((const char *)import.notes.data, "ignores CRON_TZ"));
     assert_int_equal(set.jobs[0].definition.jitter_ms, 0);

@@ -9,7 +9,7 @@ import re
 import subprocess
 import tarfile
 
-SUITES = ("bookworm", "trixie")
+SUITES = ("bookworm", "trixie", "testing")
 NEEDED = ("cron", "cron-daemon-common", "sudo", "iputils-ping", "busybox-static")
 
 
@@ -32,7 +32,8 @@ def fetch_suite(folder, suite):
                         f"{mirror()}/dists/{suite}/main/Contents-{architecture}.gz", path], check=True)
         with gzip.open(path) as file:
             names |= {line.split()[-1].split(b"/")[-1].decode() for line in file if line.startswith(b"etc/cron.d/")}
-    subprocess.run(["apt-get", *options, "download", *sorted(names)], cwd=folder, check=True)
+    # Lists and packages of testing are not always of the same day.
+    subprocess.run(["apt-get", *options, "download", *sorted(names)], cwd=folder, check=suite != "testing")
 
 
 def crontabs_in(package):

@@ -242,7 +242,7 @@ static void take_setting(const struct reading *reading)
         leave(reading, why);
         return;
     }
-    map_line(reading, "env of the jobs below");
+    map_line(reading, "for the jobs below");
     if (reading->item->note)
         note_line(reading, reading->item->note);
     tell_setting(reading, setting->name, setting->value);

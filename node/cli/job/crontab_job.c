@@ -121,7 +121,8 @@ static bool add_variables(struct variables *variables, const struct crontab_dial
         size_t at = 0;
         while (at < variables->count && strcmp(variables->pairs[at].key, setting->name) != 0)
             at++;
-        if (at < variables->count || crontab_job_judge_setting(dialect, setting))
+        bool is_for_daemon = dialect->kind == CRONTAB_DIALECT_BUSYBOX && strcmp(setting->name, "MAILTO") == 0;
+        if (at < variables->count || is_for_daemon || crontab_job_judge_setting(dialect, setting))
             continue;
         if (variables->count == LIMIT_ENVIRONMENT_COUNT_MAX)
             return false;
