@@ -141,7 +141,7 @@ static const struct command COMMANDS[] = {
     {
         .name = "import",
         .arguments = {"crontab|systemd|anacron|kubernetes [FILE|DIRECTORY|TIMER]", 1, 2},
-        .help = "print a job file made of crontabs or timers, for apply; nothing is changed",
+        .help = "print a job file made of crontabs or timers, for apply",
         .example = "import crontab --system > cron.yaml",
         COMMAND_OPTIONS(IMPORT),
         .run = commands_import,

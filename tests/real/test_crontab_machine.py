@@ -8,8 +8,8 @@ import fleet
 import processes
 import story
 
-# /etc and /usr/sbin can be changed and /var/spool is empty, for those alone who enter.
-PRIVATE = """set -e; mount -t tmpfs none "$1"; mount -t tmpfs none /var/spool
+# /etc and /usr/sbin can be changed, and there are no units and no spools, for those alone who enter.
+PRIVATE = """set -e; mount -t tmpfs none "$1"; mount -t tmpfs none /var/spool; [ ! -d /lib/systemd/system ] || mount -t tmpfs none /lib/systemd/system
 for top in /etc /usr/sbin; do
     mkdir -p "$1$top/up" "$1$top/work"
     mount -t overlay none -o "lowerdir=$top,upperdir=$1$top/up,workdir=$1$top/work" $top
@@ -52,7 +52,7 @@ class Machine(story.Story):
 
     def test_a_command_finds_what_it_found_under_cron(self):
         self.start()
-        self.put("/etc/environment", 'export PROXY="a b"\nPATH=/not/for/cron\n')
+        self.put("/etc/environment", 'export PROXY="a b"\nPATH=/of/the/session\n')
         self.put("/etc/security/limits.d/files.conf", "# more\nroot - nofile 4096\n")
         text = ('HOME=/usr\nSHELL=/bin/bash\nMAILTO=ops@example.org\n'
                 '@yearly echo "$PWD|$HOME|$SHELL|$MAILTO|$PATH|$LANG|$PROXY|${BASH:+bash}"\n')
@@ -64,6 +64,9 @@ class Machine(story.Story):
                          "/usr|/usr|/bin/bash|ops@example.org|/usr/bin:/bin|C|a b|bash\n")
         done = self.imported("-", "--user", "daemon", stdin="HOME=/no/such\n@daily sudo -n true\n")
         self.assertRegex(done.stderr, "(?s)-:2: its home /no/such is missing.*sudo works")
+        if os.path.isdir("/lib/systemd/system"):
+            self.put("/usr/lib/systemd/system/cron.service", "ExecStart=/usr/sbin/cron -f -P $EXTRA_OPTS\n")
+            self.assertIn("PATH: /of/the/session", self.imported("-", "--user", "root", stdin="@daily true\n").stdout)
 
     def test_the_same_line_of_other_machines_and_users_is_another_job(self):
         self.start()

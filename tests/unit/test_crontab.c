@@ -126,6 +126,7 @@ static void each_daemon_reads_a_line_in_its_own_way(void **state)
         {"supercronic", "*/10 * * * * * * x", "*/10 * * * * *", "x"},
         {"supercronic", "0 0 * * * 2030 x", NULL, "years"},
         {"debian", "@daily a \\\\ \\b \\\\%c", "@daily", "a \\ \\b \\"},
+        {"cronie", "@daily a \\\\ \\% \\\\%c", "@daily", "a \\\\ % \\\\"},
         {"busybox", "0 4 * * * date +%F \\\n> day", "0 4 * * *", "date +%F > day"},
         {"busybox", "0 4 * * * echo a#b", "0 4 * * *", "echo a"},
         {"supercronic", "@daily date +\\%F%", "@daily", "date +\\%F%"},
@@ -202,9 +203,10 @@ static void forget_import(void)
 static const struct definition *import_as(const char *dialect, const char *machine, const char *text)
 {
     struct job_file_error error;
-    const struct crontab_job_source source = {crontab_dialect_find(dialect), "x", "ops", machine,
-                                              .zone = "Europe/Berlin"};
+    struct crontab_job_source source = {crontab_dialect_find(dialect), "x", "ops", machine,
+                                        .zone = "Europe/Berlin"};
     forget_import();
+    source.session = crontab_job_read_session(source.dialect, false, &import.arena);
     crontab_import_text(&import, &source, bytes_of_text(text));
     job_defaults_print_file(buffer_view(&import.yaml), &file);
     if (!job_set_add(&set, buffer_view(&file), &(struct job_schema_context){0}, &error))
@@ -250,12 +252,13 @@ static void the_habits_of_cron_are_said_once(void **state)
     assert_string_equal(
         (const char *)file.data,
         "katydid: 1\ndefaults:\n  zone: Europe/Berlin\n  catch_up: none\n  user: ops\n  directory: /srv\n"
-        "  env:\n    HOME: /srv\n    PATH: \"/usr/bin:/bin\"\n  node: nas\n  time_limit: none\n  background: "
+        "  env:\n    HOME: /srv\n    LANG: C\n    PATH: \"/usr/bin:/bin\"\n  node: nas\n  time_limit: none\n "
+        " background: "
         "keep\n"
         "  privileges: gain\n  busy: allow\n  on_lost: report\njobs:\n\n  # x\n"
         "  nas.ops.a:\n    boot: true\n    shell: a\n  nas.ops.b:\n    cron: \"@daily\"\n    shell: b\n"
         "  nas.ops.c:\n    cron: \"@daily\"\n    shell: c\n    directory: /opt\n"
-        "    env:\n      HOME: /opt\n      PATH: \"/usr/bin:/bin\"\n");
+        "    env:\n      HOME: /opt\n      LANG: C\n      PATH: \"/usr/bin:/bin\"\n");
 }
 
 static void settings_mean_what_the_daemon_makes_of_them(void **state)

@@ -163,7 +163,7 @@ static int take_person(struct task *task, const char *user)
     if (errno != EACCES)
         return print_failure("%s has no crontab here (%s: %s)", user, task->path, strerror(errno));
     if (strcmp(user, place_login()) != 0)
-        return print_failure("only root and %s may read the crontab of %s", user, user);
+        return print_failure("you may not read the crontab of %s; root may", user);
     return take_file(task, CRONTAB_PLACE_OWN);
 }
 

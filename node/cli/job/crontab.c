@@ -232,6 +232,8 @@ static void cut_at_percent(const struct scan *scan)
     char *command = arena_take(scan->arena, strlen(scan->at) + 1, 1), *end = command;
     const char *at = scan->at;
     for (; *at && *at != '%'; at++) {
+        if (*at == '\\' && at[1] == '\\' && is(scan, CRONTAB_DIALECT_CRONIE))
+            *end++ = *at;
         at += *at == '\\' && (at[1] == '%' || at[1] == '\\');
         *end++ = *at;
     }

@@ -6,8 +6,8 @@
 // below them. A line that `import --disable-old` has switched off is read as it was before.
 //
 // Where `%` counts (crontab_dialect.h) an unescaped one ends the command: what follows is standard input,
-// each further `%` a newline; `\%` is a percent sign, and in the command `\\` is one backslash. Everything
-// lives in `arena`, whose ceiling the caller has raised.
+// each further `%` a newline; `\%` is a percent sign.
+// Everything lives in `arena`, whose ceiling the caller has raised.
 #ifndef NODE_CLI_JOB_CRONTAB_H
 #define NODE_CLI_JOB_CRONTAB_H
 

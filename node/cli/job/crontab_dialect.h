@@ -2,6 +2,7 @@
 //
 //                      debian        cronie, bsd   busybox                supercronic
 //   %                  begins input  begins input  itself                 itself
+//   \\ in a command    one           cronie: two   two                    two
 //   \ at a line's end  itself        itself        joins the next line    itself
 //   # in a command     itself        itself        ends it                itself
 //   a bad line         stops all     is skipped    is skipped             stops all

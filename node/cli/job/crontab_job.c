@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "node/cli/job/job_value.h"
 #include "node/cli/job/zone_file.h"
@@ -34,20 +35,25 @@ static const struct crontab_setting *set(struct arena *arena, const struct cront
     return setting;
 }
 
-// Source: pam_env(8). The daemon sets PATH, HOME and SHELL itself, afterwards.
+// The caller's to deinit; "" where it cannot be read.
+static char *load_text(const char *path, struct buffer *text)
+{
+    (void)file_load(path, SESSION_SIZE_MAX, text);
+    buffer_add_u8(text, 0);
+    return (char *)text->data;
+}
+
+// Source: pam_env(8). The daemon sets HOME and SHELL itself, afterwards.
 static const struct crontab_setting *read_variables(const char *path, struct arena *arena,
                                                     const struct crontab_setting *settings)
 {
     struct buffer text = {0};
-    (void)file_load(path, SESSION_SIZE_MAX, &text);
-    buffer_add_u8(&text, 0);
-    for (char *rest = (char *)text.data, *line; (line = strsep(&rest, "\n"));) {
+    for (char *rest = load_text(path, &text), *line; (line = strsep(&rest, "\n"));) {
         line += strspn(line, " \t");
         line += name_fits("export *", line) ? strlen("export ") : 0;
         line[strcspn(line, "#")] = '\0';
         char *value = line, *name = strsep(&value, "=");
-        if (!value || !*name || strpbrk(name, " \t") || !name_is_text(bytes_of_text(value), SIZE_MAX) ||
-            !name_is_text(bytes_of_text(name), SIZE_MAX) || strcmp(name, "PATH") == 0 ||
+        if (!value || !job_value_is_variable(name) || !name_is_text(bytes_of_text(value), SIZE_MAX) ||
             strcmp(name, "HOME") == 0 || strcmp(name, "SHELL") == 0)
             continue;
         size_t size = strlen(value), quotes = size >= 2 && strchr("\"'", *value) && value[size - 1] == *value;
@@ -58,25 +64,41 @@ static const struct crontab_setting *read_variables(const char *path, struct are
     return settings;
 }
 
+static bool has_pam(const struct crontab_dialect *dialect)
+{
+    return dialect->kind == CRONTAB_DIALECT_DEBIAN ||
+           (dialect->kind == CRONTAB_DIALECT_CRONIE && access("/etc/pam.d/crond", F_OK) == 0);
+}
+
+// Ubuntu starts its cron with -P: commands get the PATH of the session.
+static bool leaves_path(void)
+{
+    struct buffer text = {0};
+    bool does = strstr(load_text("/lib/systemd/system/cron.service", &text), "/cron -f -P") != NULL;
+    buffer_deinit(&text);
+    return does;
+}
+
 const struct crontab_setting *crontab_job_read_session(const struct crontab_dialect *dialect, bool is_here,
                                                        struct arena *arena)
 {
     bool is_debian = dialect->kind == CRONTAB_DIALECT_DEBIAN;
     arena->ceiling = SIZE_MAX;
-    const struct crontab_setting *settings =
-        is_debian ? set(arena, NULL, "LANG", "C") : NULL; // as without one
-    if (is_here && (is_debian || dialect->kind == CRONTAB_DIALECT_CRONIE))
+    const struct crontab_setting *settings = is_debian ? set(arena, NULL, "LANG", "C") : NULL; // as with none
+    if (is_here && has_pam(dialect))
         settings = read_variables("/etc/environment", arena, settings);
-    return is_here && is_debian ? read_variables("/etc/default/locale", arena, settings) : settings;
+    if (is_here && is_debian)
+        settings = read_variables("/etc/default/locale", arena, settings);
+    return !dialect->path || (is_here && is_debian && leaves_path())
+               ? settings
+               : set(arena, settings, "PATH", dialect->path);
 }
 
 static bool says_something(const char *path)
 {
     struct buffer text = {0};
     bool does = false;
-    (void)file_load(path, SESSION_SIZE_MAX, &text);
-    buffer_add_u8(&text, 0);
-    for (char *rest = (char *)text.data, *line; !does && (line = strsep(&rest, "\n"));)
+    for (char *rest = load_text(path, &text), *line; !does && (line = strsep(&rest, "\n"));)
         does = strcspn(line, "#") > strspn(line, " \t");
     buffer_deinit(&text);
     return does;
@@ -85,7 +107,7 @@ static bool says_something(const char *path)
 bool crontab_job_loses_limits(const struct crontab_dialect *dialect)
 {
     glob_t found;
-    if (dialect->kind != CRONTAB_DIALECT_DEBIAN && dialect->kind != CRONTAB_DIALECT_CRONIE)
+    if (!has_pam(dialect))
         return false;
     bool does = says_something("/etc/security/limits.conf");
     if (glob("/etc/security/limits.d/*.conf", 0, NULL, &found) != 0)
@@ -140,10 +162,9 @@ static bool set_environment(const struct crontab_job_source *source, const struc
                             struct arena *arena, struct definition *definition)
 {
     const struct crontab_dialect *dialect = source->dialect;
-    const struct crontab_setting path = {"PATH", dialect->path, source->session};
     struct variables variables = {arena_take(arena, LIMIT_ENVIRONMENT_COUNT_MAX, sizeof *variables.pairs), 0};
     if (!add_variables(&variables, dialect, item->settings) ||
-        !add_variables(&variables, dialect, dialect->path ? &path : NULL))
+        !add_variables(&variables, dialect, source->session))
         return false;
     qsort(variables.pairs, variables.count, sizeof *variables.pairs, compare_keys);
     definition->environment = variables.pairs;

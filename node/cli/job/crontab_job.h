@@ -22,7 +22,7 @@ struct crontab_job_source {
     const struct crontab_setting *session; // what the daemon sets before the crontab does
 };
 
-// What PAM gives the commands of the daemon; where it is this machine's, /etc/environment and the locale.
+// What the daemon gives its commands: a PATH, and where it is this machine's /etc/environment and the locale.
 const struct crontab_setting *crontab_job_read_session(const struct crontab_dialect *dialect, bool is_here,
                                                        struct arena *arena);
 // Does PAM set limits for the commands of this machine's daemon? Jobs do not get those.
