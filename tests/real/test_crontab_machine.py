@@ -107,7 +107,7 @@ class Machine(story.Story):
         for name, text in files.items():
             self.put(f"/etc/cron.d/{name}", text, 0o666 if name == "open" else 0o644)
         done = self.imported("--system", status=fleet.PARTIAL)
-        self.assertIn(" 1 jobs,", done.stderr)
+        self.assertIn(" 1 job,", done.stderr)
         self.assertEqual(done.stderr.count("ignores the whole file"), 3)
         os.rename(self.root + "/usr/sbin/cron", self.root + "/usr/sbin/crond")
         done = self.imported("--system", status=fleet.PARTIAL)

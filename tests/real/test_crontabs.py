@@ -116,7 +116,7 @@ class Crontabs(unittest.TestCase):
                 self.assertRegex(became[number], "for the jobs below|not carried over")
             else:
                 self.assertIn("not carried over", became[number], line)
-        self.assertIn(f" {jobs} jobs,", made.stderr)
+        self.assertRegex(made.stderr, f" {jobs} jobs?,")
         return len(lines)
 
     def check_job(self, yaml, name, kind, line):

@@ -32,6 +32,7 @@ class Habits(story.Story):
         node = self.fleet.first_node()
         kept = self.leave_behind(node, "kept", "--background", "keep")
         kept += self.leave_behind(node, "limited", "--background", "keep", "--process-limit", "1000")
+        node.run("restart")
         killed = self.leave_behind(node, "killed")
         fleet.wait_until(lambda: not any(map(processes.is_running, killed)), 30, "those of the plain job are gone")
         self.assertEqual([processes.is_running(pid) for pid in kept], [True] * 6)

@@ -75,6 +75,6 @@ def add_programs(command):
             write(path, RECORDER, 0o755)
     for path in re.findall(r">\s*(/var/[\w./-]+)", command):
         write(path, "", 0o666)
-    for word in re.findall(r"(?:^|&&|\|\||[;|]|then|-v|chronic)\s*([a-z][\w.-]+)(?![\w.=-])", command):
+    for word in re.findall(r"(?:^|&&|\|\||[;|!]|then|-v|chronic)\s*([a-z][\w.-]+)(?![\w.=-])", command):
         if word not in SHELL_WORDS and not shutil.which(word):
             write(f"/usr/bin/{word}", RECORDER, 0o755)
