@@ -22,7 +22,7 @@ static const struct command_option CHECK[] = {
 };
 
 static const struct command_option IMPORT[] = {
-    {"user", "NAME", false, "the crontab of this user, or whose crontab FILE is"},
+    {"user", "NAME", false, "the crontab or timers of this user, or whose FILE is"},
     {"system", NULL, false, "/etc/crontab and what lies in /etc/cron.d"},
     {"user-field", NULL, false, "the lines of FILE name the user in front of the command"},
     {"node", "NAME", false, "pin the jobs to this node (default: this machine)"},

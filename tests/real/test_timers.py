@@ -18,6 +18,7 @@ SHOW = "/usr/bin/printf [%%s]"
 
 
 class Imports(story.Story):
+
     def setUp(self):
         self.node = self.fleet.node("one")
         self.node.init()
@@ -42,11 +43,15 @@ class Imports(story.Story):
 
 
 class Systemd(Imports):
+
     @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd-analyze is missing")
     def test_calendar_events_are_due_when_systemd_says(self):
         chance = random.Random(1)
-        events = ["Fri *-*-13 6:00", "Mon *-05~07/1", "*-*~1,3 7..23:30", "02:30", "*:0/15:10 Asia/Kolkata", "quarterly", "Sat..Mon",
-                  f"{YEAR + 1}-03,09-01 4:00", f"{YEAR + 1}..{YEAR + 2}-*-* 12:00", f"@{int(time.time()) + 86400}", "*:*/5", "2001-01-01"]
+        events = [
+            "Fri *-*-13 6:00", "Mon *-05~07/1", "*-*~1,3 7..23:30", "02:30", "*:0/15:10 Asia/Kolkata", "quarterly",
+            "Sat..Mon", f"{YEAR + 1}-03,09-01 4:00", f"{YEAR + 1}..{YEAR + 2}-*-* 12:00", f"@{int(time.time()) + 86400}",
+            "*:*/5", "2001-01-01"
+        ]
         events += [timers.made_up_event(chance) for _ in range(fleet.count(15, 300))]
         self.node.start()
         counts, differences = timers.compare_events(self.node, events, "Europe/Berlin", [int(time.time()) + 3600], 400)
@@ -57,12 +62,15 @@ class Systemd(Imports):
     def test_commands_get_what_systemd_gave_them(self):
         secrets = self.write("secrets", 'WORD="not for all"\n')
         self.timer("words", f'Environment="A=1 2" B=x\nExecStart={SHOW} "a b" c\\sd * \\\n# gone\n $A ${{A}} $$B \\; >')
-        self.timer("steps", f"WorkingDirectory=/usr\nUMask=027\nExecStartPre=-/bin/false\nExecStart=pwd ; sh -c umask\n"
-                            f"EnvironmentFile={secrets}\nExecStart={SHOW} ${{WORD}} *\nExecStart=false\nExecStartPost=echo never")
-        self.timer("dump-db@", "Environment=A=file B=file\nExecStart=/bin/false\n[Unit]\nConditionPathExists=/none", enabled_as="dump-db@srv-x")
+        self.timer(
+            "steps", f"WorkingDirectory=/usr\nUMask=027\nExecStartPre=-/bin/false\nExecStart=pwd ; sh -c umask\n"
+            f"EnvironmentFile={secrets}\nExecStart={SHOW} ${{WORD}} *\nExecStart=false\nExecStartPost=echo never")
+        self.timer("dump-db@", "Environment=A=file B=file\nExecStart=/bin/false\n[Unit]\nConditionPathExists=/none",
+                   enabled_as="dump-db@srv-x")
         self.write("lib/dump-db@.service.d/1.conf", "[Service]\nEnvironment=B=hidden\n")
         self.write("etc/dump-.service.d/1.conf", "[Service]\nEnvironment=A=prefix\n")
-        self.write("lib/dump-db@srv-x.service.d/2.conf", f"[Unit]\nConditionUser=\n[Service]\nExecStart=\nExecStart={SHOW} %i %f $A $B\n")
+        self.write("lib/dump-db@srv-x.service.d/2.conf",
+                   f"[Unit]\nConditionUser=\n[Service]\nExecStart=\nExecStart={SHOW} %i %f $A $B\n")
         self.timer("unmet", "ExecStart=/bin/true\n[Unit]\nConditionPathExists=|!/usr\nConditionPathExistsGlob=|/none/*")
         text = self.node.run("import", "systemd", "--direct", status=fleet.PARTIAL).stdout
         self.assertNotIn("not for all", text)
@@ -75,14 +83,30 @@ class Systemd(Imports):
         self.assertEqual([run["outcome"] for run in self.node.runs("one.timer.unmet")], ["skipped"])
 
     def test_times_and_limits_become_keys(self):
-        self.timer("a", "ExecStart=/a\nNice=7\nIOSchedulingClass=idle\nMemoryMax=64M\nTimeoutStartSec=1h 30min\nKillMode=process\n"
-                        "SuccessExitStatus=2 TEMPFAIL\n[Unit]\nConditionACPower=true",
-                   "OnBootSec=15min\nOnUnitInactiveSec=1.5h\nOnCalendar=6,18:00\nRandomizedDelaySec=600\nPersistent=yes")
+        self.timer(
+            "a", "ExecStart=/a\nNice=7\nIOSchedulingClass=idle\nMemoryMax=64M\nTimeoutStartSec=1h 30min\nKillMode=process\n"
+            "SuccessExitStatus=2 TEMPFAIL\n[Unit]\nConditionACPower=true",
+            "OnBootSec=15min\nOnUnitInactiveSec=1.5h\nOnCalendar=6,18:00\nRandomizedDelaySec=600\nPersistent=yes")
         answer = self.node.run("import", "systemd", "a")
-        self.assert_says(answer.stdout, 'cron: "0 6,18 * * *"', "boot: {delay: 15m}", "every: {period: 1h30m, from: end}", "jitter: 10m",
-                         "catch_up: {run: last, within: 3650d}", "nice: 7", "ionice: idle", "memory_limit: 67108864", "time_limit: 1h30m",
-                         "background: keep", "0,2,75", "when: {mains: yes}", "node: one", "directory: /\n")
+        self.assert_says(answer.stdout, 'cron: "0 6,18 * * *"', "boot: {delay: 15m}", "every: {period: 1h30m, from: end}",
+                         "jitter: 10m", "catch_up: {run: last, within: 3650d}", "nice: 7", "ionice: idle",
+                         "memory_limit: 67108864", "time_limit: 1h30m", "background: keep", "0,2,75", "when: {mains: yes}",
+                         "node: one", "directory: /\n")
         self.assertIn("systemctl disable --now a.timer\n", answer.stderr)
+
+    def test_only_a_persistent_timer_makes_up_for_days_that_the_machine_was_off(self):
+        hour = (time.gmtime().tm_hour + 12) % 24
+        self.timer("kept", "ExecStart=true", f"OnCalendar={hour}:00 UTC\nPersistent=true")
+        self.timer("gone", "ExecStart=true", f"OnCalendar={hour}:00 UTC")
+        self.node.start()
+        self.node.run("apply", "-", stdin=self.node.run("import", "systemd").stdout)
+        self.node.stop()
+        self.fleet.environment["KATYDID_CLOCK_OFFSET_MS"] = str(5 * 24 * 3600 * 1000)
+        self.node.start()
+        fleet.wait_until(lambda: self.node.ended("one.timer.kept", "ok"), 60, "the last due time is caught up")
+        fleet.wait_until(lambda: self.node.runs("one.timer.gone"), 60, "the other is settled")
+        self.assertEqual(len(self.node.ended("one.timer.kept", "ok")), 1)
+        self.assertEqual({run["outcome"] for run in self.node.runs("one.timer.gone")}, {"missed"})
 
     def test_a_sandbox_stays_with_systemd_or_is_listed(self):
         self.timer("boxed", "ExecStart=/a\nProtectSystem=strict\nPrivateTmp=no")
@@ -90,7 +114,8 @@ class Systemd(Imports):
         kept = self.node.run("import", "systemd").stdout
         self.assert_says(kept, "unit=boxed.service", "unit=dynamic.service", "systemctl start")
         listed = self.node.run("import", "systemd", "--direct", "--diff", status=fleet.PARTIAL).stdout
-        self.assert_says(listed, "-> job one.timer.boxed\n       not carried over: ProtectSystem=\n", "-> not carried over: a job has nothing like DynamicUser=")
+        self.assert_says(listed, "-> job one.timer.boxed\n       not carried over: ProtectSystem=\n",
+                         "-> not carried over: a job has nothing like DynamicUser=")
 
     def test_what_did_not_run_is_not_brought_to_life(self):
         self.timer("once", "ExecStart=/a\nRemainAfterExit=yes")
@@ -102,7 +127,8 @@ class Systemd(Imports):
         os.symlink("/dev/null", self.fleet.path("etc/masked.timer"))
         os.remove(self.fleet.path("etc/timers.target.wants/off.timer"))
         answer = self.node.run("import", "systemd", "--direct", status=fleet.PARTIAL)
-        self.assert_says(answer.stdout, "jobs: {}", "RemainAfterExit=", "systemd does not understand it", "a quote is not closed", "not UTF-8")
+        self.assert_says(answer.stdout, "jobs: {}", "RemainAfterExit=", "systemd does not understand it",
+                         "a quote is not closed", "not UTF-8")
         self.assertIn("0 jobs, 4 not carried over", answer.stderr)
         self.assertNotIn("systemctl", answer.stderr)
         self.assertIn("is not enabled", self.node.run("import", "systemd", self.fleet.path("lib/off.timer")).stdout)
@@ -113,7 +139,7 @@ ANACRONTAB = """\
 # a comment
 WORD = a "b"
 MAILTO=ops@example.org
-1\t5\tday\techo "$WORD" 100% \\
+1\t5\tday\techo "[$WORD]" $PWD 100% \\
    done
 START_HOURS_RANGE=3-22
 RANDOM_DELAY=45
@@ -149,7 +175,8 @@ items:
               env: [{name: A, value: a}, {name: B, value: "$(A) b"}, {name: KEY, valueFrom: {secretKeyRef: {name: s}}}]
               resources: {limits: {cpu: 500m}}
 ---
-{"kind": "CronJob", "spec": {"schedule": "@daily", "jobTemplate": {"spec": {"template": {"spec": {"containers": [{"image": "x"}]}}}}}}
+{"kind": "CronJob", "spec": {"schedule": "@daily",
+ "jobTemplate": {"spec": {"template": {"spec": {"containers": [{"image": "x"}]}}}}}}
 ---
 kind: CronJob
 spec: {suspend: true}
@@ -157,20 +184,22 @@ spec: {suspend: true}
 
 
 class Others(Imports):
+
     def test_an_anacrontab_becomes_jobs_that_catch_up(self):
         answer = self.node.run("import", "anacron", self.write("anacrontab", ANACRONTAB), "--user", ME, status=fleet.PARTIAL)
-        self.assert_says(answer.stdout, 'cron: "35 7 * * *"', 'cron: "26 3 * * SUN"', 'cron: "46 3 1 * *"', "period: 10d", "jitter: 45m",
-                         "within: 3650d", "group: one.anacron", "anacrontab:11: 1 broken\n  # not carried over")
+        self.assert_says(answer.stdout, 'cron: "35 7 * * *"', 'cron: "26 3 * * SUN"', 'cron: "46 3 1 * *"', "period: 10d",
+                         "jitter: 45m", "within: 3650d", "group: one.anacron",
+                         "anacrontab:11: 1 broken\n  # not carried over")
         self.assert_says(answer.stderr, "4 jobs, 2 not carried over", "put a # before these lines")
         self.node.start()
         self.node.run("apply", "-", stdin=answer.stdout.replace("when: {mains: yes}", ""))  # this may be a laptop
-        self.assertEqual(self.output("one.anacron.day" if ME == "root" else f"one.{ME}.anacron.day"), 'a "b" 100% done')
+        self.assertEqual(self.output("one.anacron.day" if ME == "root" else f"one.{ME}.anacron.day"), '[ a "b"] / 100% done')
 
     def test_a_cronjob_becomes_a_job_as_far_as_a_command_goes(self):
         answer = self.node.run("import", "kubernetes", "-", "--user", ME, stdin=CRONJOBS, status=fleet.PARTIAL)
-        self.assert_says(answer.stdout, 'cron: "0 3 1-31/2 * 1"', "zone: Asia/Tokyo", "busy: skip", "within: 5m", "cpu_limit: 0.5",
-                         "retry: {times: 2, delay: 10s, growth: 2}", "the image busybox", "line 18: volumes", "line 23: the variable KEY",
-                         "has no `command`", "it is suspended")
+        self.assert_says(answer.stdout, 'cron: "0 3 1-31/2 * 1"', "zone: Asia/Tokyo", "busy: skip", "within: 5m",
+                         "cpu_limit: 0.5", "retry: {times: 2, delay: 10s, growth: 2}", "the image busybox",
+                         "line 18: volumes", "line 23: the variable KEY", "has no `command`", "it is suspended")
         self.assert_says(answer.stderr, "1 job, 5 not carried over", "kubectl -n shop patch cronjob report")
         self.node.start()
         self.node.run("apply", "-", stdin=answer.stdout)

@@ -23,18 +23,23 @@ def write(folder, name, text):
 
 def made_up_part(chance, low, high, star):
     """Now and then a value is out of range or a range runs backwards: what systemd refuses has to be refused."""
+
     def item():
         first, last = sorted(chance.randint(low, high + (chance.random() < 0.05)) for _ in range(2))
         if chance.random() < 0.02:
             first, last = last, first
         step = chance.randint(1, max(2, (high - low) // 3))
-        return chance.choice([f"{first}", f"{last:02}", f"{last}", f"{first}..{last}", f"{first}/{step}", f"{first}..{last}/{step}"])
+        return chance.choice(
+            [f"{first}", f"{last:02}", f"{last}", f"{first}..{last}", f"{first}/{step}", f"{first}..{last}/{step}"])
+
     return "*" if chance.random() < star else ",".join(item() for _ in range(chance.choice([1, 1, 1, 2, 3])))
 
 
 def made_up_event(chance):
+
     def weekdays():
-        return chance.choice(WEEKDAYS) + (chance.choice(["..", "-"]) + chance.choice(WEEKDAYS[4:]) if chance.random() < 0.3 else "")
+        return chance.choice(WEEKDAYS) + (chance.choice(["..", "-"]) +
+                                          chance.choice(WEEKDAYS[4:]) if chance.random() < 0.3 else "")
 
     def date():
         this_year = datetime.date.today().year
@@ -46,8 +51,11 @@ def made_up_event(chance):
         seconds = ":" + made_up_part(chance, 0, 59, 0.05) if chance.random() < 0.3 else ""
         return made_up_part(chance, 0, 23, 0.25) + ":" + made_up_part(chance, 0, 59, 0.05) + seconds
 
-    parts = [",".join(weekdays() for _ in range(chance.choice([1, 1, 2]))) if chance.random() < 0.35 else "",
-             date() if chance.random() < 0.7 else "", time() if chance.random() < 0.85 else ""]
+    parts = [
+        ",".join(weekdays() for _ in range(chance.choice([1, 1, 2]))) if chance.random() < 0.35 else "",
+        date() if chance.random() < 0.7 else "",
+        time() if chance.random() < 0.85 else ""
+    ]
     event = " ".join(part for part in parts if part) or chance.choice(WORDS)
     return event + (" " + chance.choice(ZONES) if chance.random() < 0.15 else "")
 
@@ -55,7 +63,10 @@ def made_up_event(chance):
 def systemd_times(event, zone, start_s, count):
     """Unix times; None: systemd refuses the event."""
     answer = subprocess.run(["systemd-analyze", "calendar", f"--iterations={count}", f"--base-time=@{start_s}", "--", event],
-                            env={"TZ": zone, "PATH": os.environ["PATH"]}, capture_output=True, text=True, check=False)
+                            env={
+                                "TZ": zone,
+                                "PATH": os.environ["PATH"]
+                            }, capture_output=True, text=True, check=False)
     if answer.returncode:
         return None
     found = re.findall(r"(?:elapse|#\d+|\(in UTC\)): \w+ (\S+ \S+) UTC", answer.stdout)
@@ -77,12 +88,19 @@ def import_events(node, events, zone):
     text = node.run("import", "systemd", folder, "--anywhere", "--zone", zone, status=None).stdout
     node.run("apply", "-", stdin=re.sub(r"(?m)^( +)user: root$", r"\g<0>\n\1where: {no: where}", text))
     reasons = dict(re.findall(r"/e(\d+)\.timer\n.*\n  # not carried over: OnCalendar=(.*)", text))
-    return [(None, reasons[str(index)].split(": ", 1)[1]) if str(index) in reasons else (f"{node.name}.timer.e{index}", None) for index in range(len(events))]
+    return [(None, reasons[str(index)].split(": ", 1)[1]) if str(index) in reasons else (f"{node.name}.timer.e{index}", None)
+            for index in range(len(events))]
 
 
 def is_shown_twice(time_s, zone):
     shown = datetime.datetime.fromtimestamp(time_s, zoneinfo.ZoneInfo(zone))
     return shown.replace(fold=0).utcoffset() != shown.replace(fold=1).utcoffset()
+
+
+def fits(event, zone, time_s):
+    """Does systemd name what the clock shows then, asked a second before and of a clock that never changes?"""
+    shown_s = time_s + int(datetime.datetime.fromtimestamp(time_s, zoneinfo.ZoneInfo(zone)).utcoffset().total_seconds())
+    return systemd_times(event.removesuffix(" " + zone), "UTC", shown_s - 1, 1) == [shown_s]
 
 
 def judge_times(event, zone, ours, theirs, count):
@@ -95,8 +113,8 @@ def judge_times(event, zone, ours, theirs, count):
     odd = sorted(time_s for time_s in ours ^ theirs if not is_shown_twice(time_s, own_zone))
     if not odd:
         return "known: in the hour that the clock shows twice"
-    if all(time_s in ours and systemd_times(event, zone, time_s - 1, 1) == [time_s] for time_s in odd):
-        return "known: systemd steps over a time that it names when asked just before"
+    if all(time_s in ours and fits(event, own_zone, time_s) for time_s in odd):
+        return "known: systemd steps over a time that fits by its own word"
     return f"only {'katydid' if odd[0] in ours else 'systemd'} is due at @{odd[0]}"
 
 

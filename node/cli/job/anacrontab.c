@@ -39,20 +39,21 @@ static bool read_hours(struct reading *reading, const char *value)
     return true;
 }
 
-// NULL, or why it has no effect. Quotes are part of a value.
+// NULL, or why it has no effect. Quotes and blanks are part of a value.
 static const char *read_setting(struct reading *reading, const char *name, const char *value)
 {
+    const char *word = wording_trim(&reading->carried->arena, value, strlen(value));
     if (strcmp(name, "START_HOURS_RANGE") == 0)
-        return read_hours(reading, value) ? NULL : "hours like 3-22 belong here";
+        return read_hours(reading, word) ? NULL : "hours like 3-22 belong here";
     if (strcmp(name, "RANDOM_DELAY") == 0)
-        return wording_number(value, DAY_MINUTES, &reading->random_minutes)
+        return wording_number(word, DAY_MINUTES, &reading->random_minutes)
                    ? NULL
                    : "minutes belong here, up to a day";
     if (strcmp(name, "SHELL") == 0)
         reading->shell = value;
     if (!carried_set_variable(&reading->common, name, value))
         return "a job cannot have this variable";
-    if (strcmp(name, "MAILTO") == 0 && !wording_is_among(value, "root \"\"") && *value)
+    if (strcmp(name, "MAILTO") == 0 && !wording_is_among(word, "root \"\"") && *word)
         return "output is kept, not mailed (`katydid logs`); `katydid notify add` tells of failures";
     return NULL;
 }
@@ -128,6 +129,7 @@ static void set_command(const struct reading *reading, struct carried_job *job, 
 static void set_habits(const struct reading *reading, struct carried_job *job)
 {
     struct definition *definition = &job->definition;
+    definition->directory = "/";
     definition->jitter_ms = reading->random_minutes * MINUTE_MS;
     definition->catch_up_within_ms = CARRIED_CATCH_UP_MS;
     definition->background = DEFINITION_BACKGROUND_KEEP;
@@ -178,8 +180,7 @@ static void take_line(struct reading *reading, const char *source, const char *l
         take_job(reading, &job, line);
         return;
     }
-    const char *why = read_setting(reading, wording_trim(job.arena, line, name_size),
-                                   wording_trim(job.arena, equals + 1, strlen(equals + 1)));
+    const char *why = read_setting(reading, wording_trim(job.arena, line, name_size), equals + 1);
     if (why)
         (void)carried_end(reading->carried, &job, "", why);
 }
