@@ -56,7 +56,7 @@ class Systemd(Imports):
         self.node.start()
         counts, differences = timers.compare_events(self.node, events, "Europe/Berlin", [int(time.time()) + 3600], 400)
         self.assertEqual(differences, [])
-        self.assertGreaterEqual(counts["the same"], 15)
+        self.assertGreater(counts["due times"], 4000)
         self.assertGreaterEqual(counts["refused by both"], 2)
 
     def test_commands_get_what_systemd_gave_them(self):
