@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import time
 
 import fleet
@@ -190,6 +191,87 @@ class Systemd(Booted, story.Story):
         self.assertIn("`journalctl -u katydid` says why", nas.type("! /opt/katydid init --service 2>&1"))
         nas.type("systemctl stop other")
         nas.wait("katydid jobs")
+
+
+class FirstHour(story.Story):
+    """Three machines, by the README. Only its addresses are ours, and nsenter stands in for ssh."""
+
+    network_kind, system = network.Namespaces, "systemd"
+    PHONE = """import http.server, sys
+class Phone(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        with open(sys.argv[1], "ab") as file:
+            file.write(self.headers["Title"].encode() + b"\\n" + self.rfile.read(int(self.headers["Content-Length"])) + b"\\n")
+        self.send_response(200)
+        self.end_headers()
+http.server.HTTPServer(("", 8080), Phone).serve_forever()"""
+
+    def printed(self, beginning):
+        with open(f"{fleet.ROOT}/README.md", encoding="utf-8") as file:
+            return next(re.sub(" +# .*", "", line.strip()) for line in file if line.startswith(beginning))
+
+    def machine(self, name):
+        machine = Machine(self, name)
+        machine.type("install /opt/katydid /usr/local/bin/katydid")
+        return machine
+
+    def invite(self, beginning, nas, other):
+        here, there = re.split(r" \| ssh \S+ ", self.printed(beginning))
+        other.type(there, stdin=nas.shell(here).stdout)
+
+    def carry_crontab_over(self, nas, machine):
+        machine.type("echo '* * * * * root echo ${KATYDID_NODE:-cron} >> /opt/ticks' > /etc/cron.d/tick")
+        machine.type(self.printed("katydid import crontab --system >"))
+        machine.type(self.printed("katydid check cron.yaml") + " > /dev/null")
+        if machine is not nas:
+            shutil.copy(f"{machine.root}/cron.yaml", nas.root)
+        nas.type(self.printed("katydid apply cron.yaml"))
+        machine.wait(f"katydid jobs | grep '^{machine.node}.*echo'")
+        machine.type(self.printed("katydid import crontab --system --disable-old"))
+        self.assertFalse(machine.holds("grep '^[^#]' /etc/cron.d/tick"))
+
+    def hear_by_phone(self, nas):
+        phone = self.fleet.node("phone")
+        server = subprocess.Popen([*phone.prefix, sys.executable, "-c", self.PHONE, f"{nas.root}/opt/heard"], stderr=subprocess.DEVNULL)
+        self.addCleanup(server.wait)
+        self.addCleanup(server.kill)
+        url = f"http://{phone.address.split(':')[0]}:8080/"
+        nas.wait(f"curl -s {url}")
+        nas.type(self.printed("katydid notify add phone").replace("https://ntfy.sh/", url))
+
+    def test_from_three_crontabs_to_a_replaced_machine(self):
+        nas, pi1, pi2 = machines = [self.machine(name) for name in ("nas", "pi1", "pi2")]
+        nas.type(self.printed("katydid init --service"))
+        for other in pi1, pi2:
+            self.invite("katydid invite |", nas, other)
+        nas.wait("test $(katydid members | grep -c alive) = 3")
+        for beginning in "members", "add tidy", "set tidy", "label pi1", "export", "jobs", "why tidy", "status":
+            nas.type(self.printed(f"katydid {beginning}"))
+        for machine in machines:
+            self.carry_crontab_over(nas, machine)
+        for machine in machines:
+            machine.wait(f"grep -x {machine.node} /opt/ticks")
+
+        self.hear_by_phone(nas)
+        nas.type("katydid add copy --every 10s --node pi2 --user root -- ls /opt/disk")
+        nas.wait("grep 'copy failed on pi2' /opt/heard && grep 'No such file' /opt/heard")
+        self.assertIn("copy", nas.type("! " + self.printed("katydid status")))
+        pi2.type("mkdir /opt/disk")
+        nas.wait("grep 'copy is well again' /opt/heard")
+        self.assertEqual(nas.type("cat /opt/heard").count("copy failed"), 1)
+
+        pi2.reboot()
+        pi2.type("rm /opt/ticks")
+        processes.send(pi1.init(), 9)
+        nas.wait("katydid members | grep 'pi1.*away'")
+        new = self.machine("new")
+        self.invite("katydid invite --replace", nas, new)
+        for machine, name in (pi2, "pi2"), (new, "pi1"):
+            machine.wait(f"grep -x {name} /opt/ticks")
+            self.assertFalse(machine.holds("grep cron /opt/ticks"))
+        nas.type(self.printed("katydid restart"))
+        nas.type("export KATYDID_PASSPHRASE='a long one for the shelf'; " + self.printed("katydid backup"))
+        nas.type(self.printed("katydid expel pi2"))
 
 
 class Openrc(Booted, story.Story):
