@@ -278,6 +278,15 @@ static void settings_mean_what_the_daemon_makes_of_them(void **state)
     assert_int_equal(import_as("supercronic", "nas", "@daily x\nA=b\n")->environment_count, 1);
 }
 
+static void starts_that_summer_time_puts_together_are_noted(void **state)
+{
+    (void)state;
+    import_as("debian", "nas", "0 2 * * * a\n0 2,3 * * * b\n30 2,3 * * * c\n0 * * * * d\n");
+    assert_string_equal(
+        (const char *)import.notes.data,
+        "x:2: when summer time begins cron starts it more than once at a time, and katydid once\n");
+}
+
 static void names_stay_when_lines_come_and_differ_between_machines(void **state)
 {
     (void)state;
@@ -314,6 +323,7 @@ int main(void)
         cmocka_unit_test(an_import_is_a_job_file),
         cmocka_unit_test(the_habits_of_cron_are_said_once),
         cmocka_unit_test(settings_mean_what_the_daemon_makes_of_them),
+        cmocka_unit_test(starts_that_summer_time_puts_together_are_noted),
         cmocka_unit_test(names_stay_when_lines_come_and_differ_between_machines),
     };
     return cmocka_run_group_tests(tests, NULL, forget);

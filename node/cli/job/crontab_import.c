@@ -14,6 +14,7 @@
 #include "node/cli/job/yaml_writer.h"
 #include "node/cli/output/print.h"
 #include "node/core/calendar/trigger_error.h"
+#include "node/io/clock.h"
 #include "proto/name.h"
 
 enum {
@@ -206,6 +207,9 @@ static void take_job(const struct reading *reading)
     map_line(reading, print_format("job %s", job.definition.name).text);
     if (item->note)
         note_line(reading, item->note);
+    if (crontab_job_merges_starts(reading->source->dialect, &job.definition, clock_wall_ms()))
+        note_line(reading,
+                  "when summer time begins cron starts it more than once at a time, and katydid once");
     if (has_folder)
         tell_parts(reading, folder);
     if (job.definition.triggers[0].kind == DEFINITION_BOOT)

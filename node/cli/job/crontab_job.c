@@ -15,6 +15,7 @@
 enum {
     SESSION_SIZE_MAX = 64 * 1024,
     DELAY_MINUTES_MAX = 24 * 60,
+    DAY_S = 24 * 3600,
 };
 
 PRINTF_LIKE(2, 3) static const char *say(struct arena *arena, const char *format, ...)
@@ -197,6 +198,26 @@ static bool follows_clock(const struct crontab_dialect *dialect, const char *exp
     struct trigger_error error;
     bool does = dialect->kind == CRONTAB_DIALECT_BUSYBOX || (dialect->path && *expression == '*');
     return does && cron_parse(expression, "", &cron, &error) && !cron.is_real_time;
+}
+
+// Then a year of the zone has fewer due times than one whose clock never jumps.
+bool crontab_job_merges_starts(const struct crontab_dialect *dialect, const struct definition *definition,
+                               int64_t now_ms)
+{
+    const char *expression = definition->triggers[0].expression;
+    const struct trigger_rules rules = {0};
+    struct cron cron;
+    struct trigger_error error;
+    struct zone_file zone;
+    char why[ZONE_FILE_WHY_ROOM];
+    if (!dialect->path || !expression || definition->gap || !cron_parse(expression, "", &cron, &error) ||
+        cron.is_real_time || !zone_file_open(definition->zone, &zone, why))
+        return false;
+    int64_t from_s = now_ms / 1000 / DAY_S * DAY_S + DAY_S / 2,
+            until_s = from_s + 366 * DAY_S; // no clock jumps at noon
+    return cron_count(&cron, zone.zone, rules, 1000 * zone_local_at(zone.zone, from_s).first_s,
+                      1000 * zone_local_at(zone.zone, until_s).first_s) <
+           cron_count(&cron, zone_utc(), rules, 1000 * from_s, 1000 * until_s);
 }
 
 static uint64_t delay_ms_of(const struct crontab_dialect *dialect, const struct crontab_item *item)

@@ -31,6 +31,11 @@ bool crontab_job_loses_limits(const struct crontab_dialect *dialect);
 const char *crontab_job_judge_setting(const struct crontab_dialect *dialect,
                                       const struct crontab_setting *setting);
 
+// Does the daemon start it several times at once when summer time begins, as with `0 2,3 * * *`? A job starts
+// once.
+bool crontab_job_merges_starts(const struct crontab_dialect *dialect, const struct definition *definition,
+                               int64_t now_ms);
+
 // All but its name. NULL, or why there is none. Both live in `arena`.
 const char *crontab_job_make(const struct crontab_job_source *source, const struct crontab_item *item,
                              struct arena *arena, struct definition *ret) WARN_UNUSED;
