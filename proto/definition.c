@@ -267,7 +267,7 @@ static struct hash definition_hash(const char *tag, const struct definition *def
 }
 
 // A build that has one has those before it.
-static const char *const NEEDS[] = {"limits", "placement", "extended-cron"};
+static const char *const NEEDS[] = {"limits", "placement", "extended-cron", "cron-habits"};
 
 void definition_note_needs(struct definition *definition, bool has_extended_expression)
 {
@@ -280,6 +280,8 @@ void definition_note_needs(struct definition *definition, bool has_extended_expr
     definition->needs = needs_placement ? &NEEDS[1] : needs_limits ? &NEEDS[0] : NULL;
     if (has_extended_expression)
         definition->needs = &NEEDS[2];
+    if (definition->background || definition->privileges) // else daemons die and mail is lost, and all is ok
+        definition->needs = &NEEDS[3];
     definition->need_count = definition->needs != NULL;
 }
 
