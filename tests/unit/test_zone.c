@@ -203,7 +203,8 @@ static void going_forward_finds_the_same_period(void **state)
         for (int64_t ahead_s = 0; ahead_s < 3000000000; ahead_s = ahead_s * 2 + 1) {
             struct zone_period found = zone_period_forward(zone, &from, start_s + ahead_s);
             struct zone_period expected = zone_period_at(zone, start_s + ahead_s);
-            assert_memory_equal(&found, &expected, sizeof found);
+            // With 32 bits there is padding after it.
+            assert_memory_equal(&found, &expected, offsetof(struct zone_period, index) + sizeof found.index);
         }
     }
     zone_free(zone);
