@@ -365,9 +365,10 @@ static pid_t clone_child(struct handover *handover, pid_t *ret_pid)
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    pid_t pid =
-        clone(child_main, stack + sizeof stack,
-              CLONE_VM | CLONE_VFORK | CLONE_FILES | CLONE_PARENT_SETTID | SIGCHLD, handover, ret_pid);
+    const int flags = CLONE_VM | CLONE_VFORK | CLONE_PARENT_SETTID | SIGCHLD;
+    pid_t pid = clone(child_main, stack + sizeof stack, flags | CLONE_FILES, handover, ret_pid);
+    if (pid < 0 && errno == EINVAL) // qemu, as below containers of another processor: it can only fork
+        pid = clone(child_main, stack + sizeof stack, flags, handover, ret_pid);
     int error = errno;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     errno = error;
