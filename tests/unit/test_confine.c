@@ -249,8 +249,8 @@ static int deed_type_into_terminal(struct world *world)
 
 static int deed_executable_memory(struct world *world)
 {
-    (void)world;
-    void *memory = mmap(NULL, 4096, PROT_READ | PROT_EXEC, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    // Near some address: without one, musl tells EPERM as ENOMEM.
+    void *memory = mmap(world, 4096, PROT_READ | PROT_EXEC, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     return memory == MAP_FAILED ? errno : 0;
 }
 

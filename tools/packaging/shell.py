@@ -1,6 +1,7 @@
 # shell.py - runs other programs for tools/package and tools/portability: quiet unless they fail.
 import hashlib
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -12,6 +13,7 @@ ROOT = Path(__file__).resolve().parents[2]
 HERE = ROOT / "tools" / "packaging"
 JOBS = os.environ.get("KATYDID_PARALLEL", str(os.cpu_count()))
 BEGUN = time.monotonic()
+PROGRESS = re.compile(r"\[(\d+/\d+| RUN +| +OK )\]")  # of ninja and cmocka
 
 
 class Failure(Exception):
@@ -28,7 +30,7 @@ def run(*words, cwd=None, **variables):
     answer = subprocess.run(words, cwd=cwd, env={**os.environ, **variables}, stdin=subprocess.DEVNULL, check=False,
                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
     if answer.returncode:
-        lines = [line[:400] for line in answer.stdout.splitlines() if not line.startswith("[")]
+        lines = [line[:400] for line in answer.stdout.splitlines() if not PROGRESS.match(line)]
         raise Failure("\n".join([f"{shlex.join(words)[:400]}: exit {answer.returncode}", *lines[-40:]]))
     return answer.stdout
 

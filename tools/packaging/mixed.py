@@ -1,0 +1,79 @@
+# mixed.py - one real fleet of machines that differ: in byte order, word size, C library, versions of libraries.
+import sys
+
+import shell
+
+sys.path.insert(0, str(shell.ROOT / "tests/real"))
+import fleet
+import trio
+
+JOB_COUNT = 30
+PATIENCE_S = 120  # emulators are slow
+
+
+def start(machines, place, binary, first):
+    node = machines.node(place.name)
+    node.command = lambda *words: [*place.prefix, str(binary), "--dir", node.directory, *words]
+    if first:
+        node.run("join", "-", "--name", node.name, stdin=first.run("invite").stdout)
+    else:
+        node.init()
+    node.start()
+    return node
+
+
+def owners_on(node):
+    return {job["name"]: job["owner"] for job in node.ask("jobs", status=None)}
+
+
+def wait_agreed(nodes):
+    """The owner of each job, once all name the same, and one of themselves."""
+    def agreed():
+        views = [owners_on(node) for node in nodes]
+        is_whole = len(views[0]) >= JOB_COUNT and set(views[0].values()) <= {node.name for node in nodes}
+        return is_whole and all(view == views[0] for view in views) and views[0]
+    return fleet.wait_until(agreed, PATIENCE_S, "all name the same owners")
+
+
+def check_runs(nodes):
+    """Each signs a job for the next, and a third reads what became of it."""
+    for index, signer in enumerate(nodes):
+        runner, reader = nodes[(index + 1) % len(nodes)], nodes[(index + 2) % len(nodes)]
+        name = f"for-{runner.name}"
+        signer.add(name, "--every", "5s", "--node", runner.name, "--shell", "echo $KATYDID_NODE; seq 3000")
+        rows = fleet.wait_until(lambda: [row for row in reader.ended(name) if row["outcome"] not in ("missed", "skipped")],
+                                PATIENCE_S, f"{reader} knows of a run of {name}")
+        assert rows[0]["outcome"] == "ok", rows
+        assert reader.run("logs", rows[0]["run"]).stdout.split() == [runner.name, *map(str, range(1, 3001))], name
+        signer.run("rm", name)
+
+
+def check_takeover(nodes, owners):
+    dead = next(node for node in nodes if node.name == owners["job-0"])
+    living = [node for node in nodes if node is not dead]
+    dead.kill_runner()
+    wait_agreed(living)
+    assert living[0].ask("run", "job-0", "--wait")["outcome"] == "ok"
+
+
+def check(binaries):
+    """binaries: [(place, program)], two at least."""
+    machines, nodes, is_well = fleet.Fleet("mixed"), [], False
+    try:
+        for place, binary in binaries:
+            nodes.append(start(machines, place, binary, nodes[-1] if nodes else None))
+        for node in nodes:
+            fleet.wait_until(lambda: trio.alive_count(node) == len(nodes), PATIENCE_S, f"{node} sees all")
+        jobs = "".join(f"  job-{number}: {{cron: '{number} 3 29 2 *', zone: Europe/Berlin, run: ['true']}}\n"
+                       for number in range(JOB_COUNT))
+        nodes[0].run("apply", "-", *fleet.USER, stdin=f"katydid: 1\njobs:\n{jobs}")
+        wait_agreed(nodes)
+        check_runs(nodes)
+        check_takeover(nodes, wait_agreed(nodes))
+        is_well = True
+    except AssertionError as error:
+        raise shell.Failure(str(error)) from None
+    finally:
+        faults = machines.close(not is_well)
+    if faults:
+        raise shell.Failure("\n".join(faults))
