@@ -243,6 +243,27 @@ static void a_false_claim_of_the_whole_holds_up_no_rollout(void **state)
     story_end(sim);
 }
 
+// Seed 1360001018: these claims came from the other side of a cut, which then gave the job up.
+static void shards_that_failed_do_not_go_on_because_somebody_claimed_them_later(void **state)
+{
+    (void)state;
+    struct sim *sim =
+        begin(3, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 2}, .work = {"exit=1"}});
+    struct sim_node *other = story_other(sim, story_owner(sim, "work"));
+    story_until(sim, "2026-09-22 10:01:10");
+    struct ledger_claim claim = {.occurrence =
+                                     sim_liar_due(other, "main/work", story_time("2026-09-22 10:01:00")),
+                                 .attempt = 2,
+                                 .epoch.number = 1};
+    for (size_t i = 0; i < 2; i++) {
+        sim_liar_claim(other, story_owner(sim, "work"), &claim);
+        claim.occurrence.target = parts_target((struct parts_place){.number = 1, .count = 2});
+    }
+    sim_run(sim, MINUTES(2));
+    assert_first(sim, LEDGER_FAILED, "2 of 2 shards failed");
+    story_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -258,6 +279,7 @@ int main(void)
         cmocka_unit_test(a_rollout_outlasts_the_order_that_began_it),
         cmocka_unit_test(parts_start_once_though_another_has_judged_their_whole),
         cmocka_unit_test(a_false_claim_of_the_whole_holds_up_no_rollout),
+        cmocka_unit_test(shards_that_failed_do_not_go_on_because_somebody_claimed_them_later),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -115,10 +115,13 @@ static const char *limit_reason(const struct history_due *due)
     return due->reason && ending_is_of_limit(due->reason) ? due->reason : "";
 }
 
-// A rollout that stopped has failed until it is resumed; then parts are claimed again.
-static bool goes_on(const struct history_due *whole, const struct history_run *run)
+// A rollout that stopped has failed until it is resumed; then parts are claimed again. No other whole is
+// taken up after its end, whatever was claimed of it beyond a cut (ledger/retry.c).
+static bool goes_on(const struct api *api, const struct history_due *whole, const struct history_run *run)
 {
-    if (whole->verdict != LEDGER_OPEN || run->status == LEDGER_OK || !history_has_open_attempt(whole))
+    const struct job *job = jobs_find(api->jobs, whole->job);
+    if (!job || job->parts_kind != PARTS_ROLLING || whole->verdict != LEDGER_OPEN ||
+        run->status == LEDGER_OK || !history_has_open_attempt(whole))
         return false;
     for (const struct history_due *part = whole + 1; part <= whole + whole->part_count; part++)
         if (part->run_count && part->runs[part->run_count - 1].claimed_ms > run->ended_ms)
@@ -127,7 +130,7 @@ static bool goes_on(const struct history_due *whole, const struct history_run *r
 }
 
 // It ran nowhere, from the start of its first part on, and said what they said.
-static void tell_whole(const struct history_due *whole, const struct history_run *run,
+static void tell_whole(const struct api *api, const struct history_due *whole, const struct history_run *run,
                        struct control_run *row)
 {
     row->part_count = (uint32_t)whole->part_count;
@@ -140,7 +143,7 @@ static void tell_whole(const struct history_due *whole, const struct history_run
                 row->started_ms = of->started_ms;
             row->output_bytes += of->output_bytes;
         }
-    if (row->status != LEDGER_OPEN && !goes_on(whole, run))
+    if (row->status != LEDGER_OPEN && !goes_on(api, whole, run))
         return;
     row->status = LEDGER_OPEN;
     row->ended_ms = 0;
@@ -196,7 +199,7 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
     if (row.status == LEDGER_FAILED && !row.reason[0])
         row.reason = limit_reason(due);
     if (due->part_count)
-        tell_whole(due, run, &row);
+        tell_whole(api, due, run, &row);
     return row;
 }
 
@@ -377,7 +380,7 @@ static bool is_settled(struct api *api, const struct history_due *due)
     if (status == LEDGER_OPEN || (definition && definition->parts.kind && !node_id_is_zero(&due->key.target)))
         return false;
     if (due->part_count)
-        return !goes_on(due, history_deciding_run(due));
+        return !goes_on(api, due, history_deciding_run(due));
     return status == LEDGER_OK || due->verdict != LEDGER_OPEN ||
            !(history_has_open_attempt(due) || is_to_be_claimed(api, definition, due));
 }
