@@ -306,7 +306,7 @@ static void a_new_channel_is_told_of_all_that_is_wrong(void **state)
 {
     (void)state;
     enum { COUNT = 40 };
-    static char names[COUNT][8];
+    static char names[COUNT][16];
     struct sim *sim = story_begin(11, 5, "2026-09-22 10:00:20");
     for (int i = 0; i < COUNT; i++) {
         snprintf(names[i], sizeof names[i], "job-%d", i);
