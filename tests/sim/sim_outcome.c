@@ -194,6 +194,10 @@ static void read_row(struct sim *sim, const struct sim_node *node, const struct 
     if (is_whole && row->status == LEDGER_OK)
         check_whole(sim, node, row);
     if (is_part) {
+        for (size_t i = 0; i < outcomes->count; i++)
+            if (outcomes->items[i].due_ms == row->due_ms)
+                outcomes->items[i].part_claimed_ms =
+                    MAX_OF(outcomes->items[i].part_claimed_ms, row->claimed_ms);
         sim_say(sim, "    %s: %s, attempt %u on %s: %s", row->part_text, ledger_status_text(row->status),
                 row->attempt, row->node, row->reason);
         return;
@@ -291,6 +295,13 @@ static bool is_hidden_by_liar(struct sim *sim, const char *name, int64_t due_ms)
     return false;
 }
 
+// Seed 1360001704. In a group that others keep busy one part after the other waits in vain, and none starts.
+static bool has_waiting_part(struct sim *sim, const char *name, const struct sim_outcome *outcome)
+{
+    return sim_jobs_find(sim, strchr(name, '/') + 1)->job.group.limit &&
+           outcome->part_claimed_ms + PART_PAUSE_MS > sim_wall_ms(sim);
+}
+
 static void judge(struct sim *sim, const struct sim_node *node, const char *name,
                   struct sim_outcomes *outcomes)
 {
@@ -298,7 +309,8 @@ static void judge(struct sim *sim, const struct sim_node *node, const char *name
     for (size_t i = 0; i < outcomes->count; i++) {
         const struct sim_outcome *outcome = &outcomes->items[i];
         sim_time_text(outcome->due_ms, due);
-        bool is_open = outcome->status == LEDGER_OPEN && !is_running(sim, name, outcome->due_ms);
+        bool is_open = outcome->status == LEDGER_OPEN && !is_running(sim, name, outcome->due_ms) &&
+                       !has_waiting_part(sim, name, outcome);
         bool is_judged = outcome->row_count && !is_open;
         if (is_each(sim, name) && outcome->due_ms <= sim->start_wall_ms + (int64_t)node->joined_ms &&
             node->joined_ms)

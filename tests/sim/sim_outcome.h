@@ -10,9 +10,10 @@ struct sim_node;
 struct sim_outcome { // of one due time
     int64_t due_ms;
     enum ledger_status status;
-    size_t row_count; // rows that speak of it: one, unless sides of a cut judged it apart
-    size_t version;   // of the schedule: index in sim_jobs
-    bool is_of_liar;  // it says that it will run it
+    size_t row_count;        // rows that speak of it: one, unless sides of a cut judged it apart
+    size_t version;          // of the schedule: index in sim_jobs
+    bool is_of_liar;         // it says that it will run it
+    int64_t part_claimed_ms; // wall: the last of its parts
 };
 
 struct sim_outcomes {
