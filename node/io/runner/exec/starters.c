@@ -263,7 +263,8 @@ static void copy_request(struct starters_item *item, const struct spawn_request 
     arena->ceiling = SIZE_MAX;
     item->account = *account;
     item->account.groups = arena_take(arena, account->group_count + 1, sizeof *account->groups);
-    memcpy(item->account.groups, account->groups, account->group_count * sizeof *account->groups);
+    if (account->group_count) // a user that is only a number has none
+        memcpy(item->account.groups, account->groups, account->group_count * sizeof *account->groups);
     item->request = (struct spawn_request){
         .argv = copy_list(arena, request->argv),
         .environment = copy_list(arena, request->environment),
