@@ -70,6 +70,7 @@ static const char *part_expression(const char *directory)
     return NULL;
 }
 
+// Debian keeps cron.d with an empty file, and busybox's crontab leaves word for its daemon: no crontabs.
 static int is_listed(const struct dirent *entry)
 {
     return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
