@@ -91,16 +91,12 @@ class Backup(story.Story):
         pi.stop()
         self.assertIn("their history", self.new.run("init", "--from", self.file).stdout)
         self.new.start()
-        talk, mend = told(self.new)
-        self.assertEqual((talk, mend[1]), (before[0], before[1][1]))
-        # A known fault (README): what the former nas ran after another job runs once more, and either run is shown.
-        twice = [row["run"] for row in self.new.runs("mend", "--duplicates", status=None)]
-        self.assertIn(before[1][0][0][0], [mend[0][0][0], *twice])
+        self.assertEqual(told(self.new), before)
         pi.start()
         self.new.run("rejoin", pi.address)
         self.assertEqual(self.new.ask("run", "talk", "--wait", status=fleet.FAILED)["node"], "pi")
         fleet.wait_until(lambda: len(pi.ended("mend")) >= 2, 60, "the new nas does what the former did")
-        self.assertEqual(len(pi.ended("mend")), 2)
+        self.assertEqual((len(pi.ended("mend")), self.new.runs("mend", "--duplicates")), (2, []))
 
     def test_what_cannot_be_brought_back_is_refused_and_leaves_nothing(self):
         def refusal(path, *options):

@@ -149,6 +149,29 @@ class Machines(story.Story):
         two.start()  # it does not forget
         fleet.wait_until(lambda: "was expelled" in self.problems(two), 30, "it knows")
 
+    def test_what_a_replaced_machine_has_done_is_not_done_again(self):
+        one = self.fleet.first_node()
+        two = self.fleet.join("two", one)
+        mark, jobs = self.fleet.path("mark"), {"once": ("--at", "in 1s"), "after": ("--after", "first"),
+                                               "event": ("--event", "deploy"), "order": ("--every", "30d")}
+        one.add("first", "--every", "30d", "--node", "one", "--", "true")
+        for name, trigger in jobs.items():
+            one.add(name, *trigger, "--node", "two", "--shell", f"echo {name} >> {mark}")
+        for words in (("run", "first"), ("emit", "deploy"), ("run", "order")):
+            one.run(*words)
+        fleet.wait_each(list(jobs), lambda job: one.ended(job, "ok"), 60, "ran")
+        two.stop()
+        shutil.rmtree(two.directory)
+        two.run("join", "-", stdin=one.run("invite", "--replace", "two").stdout)
+        one.stop()  # what it knew is on its disk, signed by a key that counts no more
+        one.start()
+        two.start()
+        for job in jobs:  # whatever its new owner finds to do comes first
+            one.run("run", job, "--wait")
+        fleet.wait_each(list(jobs), lambda job: all(row["outcome"] for row in one.runs(job)), 60, "has ended")
+        self.assertEqual(sorted(self.lines(mark)), sorted([*jobs, *jobs]))
+        self.assertEqual([row for job in jobs for row in one.runs(job) if row["outcome"] != "ok"], [])
+
 
 if __name__ == "__main__":
     story.main()

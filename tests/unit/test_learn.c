@@ -172,13 +172,27 @@ static void it_is_false_only_where_the_time_is_known(void **state)
     assert_false(learn_is_false(&room->intake, &far));
 }
 
-static void who_was_expelled_is_not_believed(void **state)
+static void who_was_expelled_reserves_nothing(void **state)
 {
     (void)state;
-    const struct event_row row = claim_by(&holder, 50);
+    const struct event_row row = claim_by(&holder, 61);
     support_room_expel(room, HOLDER);
     learn_row(&room->intake, &row);
     assert_int_equal(job->known.count, 0);
+}
+
+static void what_an_expelled_node_has_done_stays_done(void **state)
+{
+    (void)state;
+    struct event_row claim = claim_by(&other, 60);
+    claim.is.claim.epoch.number += 5;
+    const struct event_row result = result_of(&claim, LEDGER_OK);
+    const struct tenure before = job->tenure;
+    support_room_expel(room, OTHER);
+    learn_row(&room->intake, &claim);
+    learn_row(&room->intake, &result);
+    assert_int_equal(known_at(60)->attempts[0].status, LEDGER_OK);
+    assert_memory_equal(&job->tenure, &before, sizeof before);
 }
 
 static void one_signer_fills_no_memory(void **state)
@@ -343,7 +357,8 @@ int main(void)
         TEST(a_dishonest_claim_teaches_nothing),
         TEST(what_lies_far_ahead_is_history_of_a_wrong_clock),
         TEST(it_is_false_only_where_the_time_is_known),
-        TEST(who_was_expelled_is_not_believed),
+        TEST(who_was_expelled_reserves_nothing),
+        TEST(what_an_expelled_node_has_done_stays_done),
         TEST(one_signer_fills_no_memory),
         TEST(a_result_of_the_future_is_no_news),
         TEST(the_owner_hears_of_a_failure_and_tries_again),

@@ -62,6 +62,14 @@ static bool counts(const struct intake *intake, const struct node_id *signer)
     return node && !node->is_revoked;
 }
 
+// Most who are expelled were only replaced. What they did is done, and is not to be done again.
+static bool is_legacy(const struct intake *intake, const struct event_row *row)
+{
+    const struct directory_node *node = directory_find(&intake->self->directory, &row->signer);
+    return node && !node->is_purged && row->kind != EVENT_ROW_CURSOR &&
+           row_last_due_ms(row) <= intake->self->wall_ms;
+}
+
 static bool is_near(const struct intake *intake, int64_t due_ms)
 {
     return due_ms <= clock_horizon_ms(intake->self);
@@ -240,7 +248,8 @@ static void claim(struct intake *intake, struct job *job, const struct event_row
     // it when it did not.
     bool is_for_all = is_in_turn(row) && speaks_for_all(intake, job, &row->signer, row_last_due_ms(row)) &&
                       (is_own || ledger_epoch_compare(&claim.epoch, &job->tenure.promised) == 0);
-    takeover_heard(intake->takeovers, job, &claim.epoch);
+    if (is_own || counts(intake, &row->signer))
+        takeover_heard(intake->takeovers, job, &claim.epoch);
     claim.count = claimed_count(intake, job, &claim, &row->signer);
     known_claim(&job->known, &claim);
     correct_times(intake, job, claim.at_ms);
@@ -319,10 +328,11 @@ void learn_row(struct intake *intake, const struct event_row *row)
     intake->self->clock.holds_unborn |= !is_near(intake, row_last_due_ms(row));
     // What others bring back of this node's own word may be from a time that never was, and undone.
     bool is_of_disk = !intake->self->is_ready && is_self(intake, &row->signer);
-    if (!is_of_disk && (!counts(intake, &row->signer) || !is_near(intake, row_last_due_ms(row))))
+    bool is_member = is_of_disk || counts(intake, &row->signer);
+    if (!is_of_disk && !(is_member ? is_near(intake, row_last_due_ms(row)) : is_legacy(intake, row)))
         return;
     past_learn(intake, row);
-    if (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_VERDICT) {
+    if (is_member && (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_VERDICT)) {
         ends_note(intake->causes, row);
         health_note(intake->causes, row);
     }

@@ -2,11 +2,12 @@
 //
 // One way in for what is on the own disk and for what other nodes send: the same items give the same
 // knowledge whatever their order. Rule 7: what cannot be true now teaches nothing, though it is stored as
-// history: the word of who was expelled; due times too far ahead of this clock, judged by the last one of a
-// range; claims of what is not due, for others, or without an epoch; more of one signer than a job can have.
-// So a member that lies costs itself its records. What is to come only who holds the job decides: it claims
-// that, and nobody tells how it ended. What others claimed of what was, the owner sees to
-// (schedule/schedule.c).
+// history: what an expelled node said of what is to come; due times too far ahead of this clock, judged by
+// the last one of a range; claims of what is not due, for others, or without an epoch; more of one signer
+// than a job can have. So a member that lies costs itself its records. What is to come only who holds the job
+// decides: it claims that, and nobody tells how it ended. What others claimed of what was, the owner sees to
+// (schedule/schedule.c). What an expelled node said of the past keeps that from running again, unless it is
+// purged; but it gives no epoch, and no job comes after it.
 #ifndef NODE_CORE_INTAKE_LEARN_H
 #define NODE_CORE_INTAKE_LEARN_H
 
