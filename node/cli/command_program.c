@@ -19,10 +19,13 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "completion",
-        .arguments = {"bash|zsh|fish", 1, 1},
+        .arguments = {"bash|zsh|fish [-- WORD...]", 1, 1},
+        .takes_rest = true,
         .help = "a script that lets the shell complete katydid commands",
         .example = "completion bash > ~/.local/share/bash-completion/completions/katydid",
         .run = commands_completion,
+        .details = "The script asks this command again at each press of the tab key: with the words\n"
+                   "of a line behind --, it prints what the last of them may become.\n",
     },
 };
 

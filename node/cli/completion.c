@@ -1,131 +1,218 @@
-// Completion scripts are written from the command table, so they know exactly this build.
+// Completion. The script of each shell hands over the words of the line and shows what comes back, so that
+// all shells offer the same, and a script that was saved long ago knows the commands of today. Where nothing
+// is offered, the shell offers files.
+#include <ctype.h>
+#include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "node/cli/agent/client.h"
+#include "node/cli/agent/place.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/print.h"
+#include "proto/base.h"
+#include "proto/name.h"
 
-static void print_command_names(void)
+enum { PATIENCE_MS = 2000 }; // a person has pressed a key, and waits
+
+static const struct shell {
+    const char *name;
+    char separator; // between a word and its help; 0: it shows none
+    const char *script;
+} SHELLS[] = {
+    {"bash", 0,
+     "_katydid() {\n"
+     "    mapfile -t COMPREPLY < <(\"${1/#\\~/$HOME}\" completion bash -- \\\n"
+     "        \"${COMP_WORDS[@]:1:COMP_CWORD-1}\" \"$2\" 2>/dev/null)\n"
+     "}\n"
+     "complete -o default -F _katydid katydid\n"},
+    {"zsh", ':',
+     "#compdef katydid\n"
+     "_katydid() {\n"
+     "    local -a offers\n"
+     "    offers=(${(f)\"$(${~words[1]} completion zsh -- \\\n"
+     "        \"${(@Q)words[2,CURRENT-1]}\" \"$PREFIX\" 2>/dev/null)\"})\n"
+     "    if (($#offers)); then _describe katydid offers; else compset -P '--*='; _files; fi\n"
+     "}\n"
+     "# From a folder of $fpath this file is itself the first completion.\n"
+     "if [[ $funcstack[1] == _katydid ]]; then _katydid \"$@\"; else compdef _katydid katydid; fi\n"},
+    {"fish", '\t',
+     "function __katydid_offers\n"
+     "    set -l words (commandline -opc)\n"
+     "    set -l word (commandline -ct)\n"
+     "    set -g __katydid_offers ($words[1] completion fish -- $words[2..-1] \"$word\" 2>/dev/null)\n"
+     "    set -q __katydid_offers[1]\n"
+     "end\n"
+     "complete -c katydid -n __katydid_offers -f -a '$__katydid_offers'\n"},
+};
+
+struct completion {
+    const struct shell *shell;
+    const struct command *command;       // NULL: not named yet
+    const struct command_option *option; // whose value comes next
+    size_t argument_count;
+    const char *directory; // after --dir
+    const char *word;      // as far as it is typed
+    int head_size;         // of the word: `--option=`
+};
+
+// ---- what has been typed; unlike command_line_parse this bears with a line that is not whole ----
+
+static const struct command_option *find_option(const struct command *command, const char *word)
+{
+    const size_t size = strcspn(word + 2, "=");
+    for (size_t i = 0; command && i < command->option_count; i++) {
+        const char *name = command->options[i].name;
+        if (strlen(name) == size && strncmp(word + 2, name, size) == 0)
+            return &command->options[i];
+    }
+    return command == &command_global ? NULL : find_option(&command_global, word);
+}
+
+static void read_value(struct completion *completion, const char *value)
+{
+    if (completion->option && strcmp(completion->option->name, "dir") == 0)
+        completion->directory = value;
+    completion->option = NULL;
+}
+
+static void read_option(struct completion *completion, const char *word)
+{
+    const struct command_option *option = find_option(completion->command, word);
+    completion->option = option && option->argument ? option : NULL;
+    if (strchr(word, '='))
+        read_value(completion, strchr(word, '=') + 1);
+}
+
+// False: what follows is not ours to know.
+static bool read_words(struct completion *completion, const char *const *words, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(words[i], "=") == 0 || strcmp(words[i], ":") == 0) // where bash has cut a word
+            i += !completion->option;
+        else if (completion->option)
+            read_value(completion, words[i]);
+        else if (strcmp(words[i], "--") == 0)
+            return false;
+        else if (strncmp(words[i], "--", 2) == 0)
+            read_option(completion, words[i]);
+        else if (completion->command)
+            completion->argument_count++;
+        else if (!(completion->command = command_find(words[i])))
+            return false;
+    }
+    return true;
+}
+
+// ---- what may come next ----
+
+static void offer(const struct completion *completion, const char *word, const char *help)
+{
+    const char *typed = completion->word + completion->head_size;
+    if (strncmp(word, typed, strlen(typed)) != 0)
+        return;
+    printf("%.*s%s", completion->head_size, completion->word, word);
+    if (help && completion->shell->separator)
+        printf("%c%s", completion->shell->separator, help);
+    putchar('\n');
+}
+
+static void offer_commands(const struct completion *completion)
 {
     for (size_t i = 0; i < command_count(); i++)
-        printf("%s%s", i ? " " : "", command_get(i)->name);
+        offer(completion, command_get(i)->name, command_get(i)->help);
 }
 
-static void print_option_names(const struct command *command)
+static void offer_options(const struct completion *completion, const struct command *command)
 {
-    for (size_t i = 0; i < command->option_count; i++)
-        printf(" --%s", command->options[i].name);
+    for (size_t i = 0; command && i < command->option_count; i++)
+        offer(completion, print_format("--%s", command->options[i].name).text, command->options[i].help);
+    if (command != &command_global)
+        offer_options(completion, &command_global);
 }
 
-// Words of the shell that name the jobs there are; nothing where no agent answers.
-#define JOB_NAMES "katydid jobs --json 2>/dev/null | sed -n 's,^    .name.: .\\([A-Za-z0-9._/-]*\\).*,\\1,p'"
-
-static bool takes_job(const struct command *command)
+static bool wait_briefly(void *context, int socket)
 {
-    return strstr(command->arguments.usage, "JOB") != NULL;
+    (void)context;
+    return poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, PATIENCE_MS) > 0;
 }
 
-static void print_bash(void)
+// Nothing but names, which need no quotes, gets from the agent into a line of the shell.
+static void offer_name(const struct completion *completion, const char *text)
 {
-    printf("_katydid() {\n"
-           "    local word=\"${COMP_WORDS[COMP_CWORD]}\" command=\"\" words i\n"
-           "    for ((i = 1; i < COMP_CWORD; i++)); do\n"
-           "        case \"${COMP_WORDS[i]}\" in\n"
-           "        --dir | --keys | --operator) ((i++)) ;;\n"
-           "        -*) ;;\n"
-           "        *) command=\"${COMP_WORDS[i]}\"; break ;;\n"
-           "        esac\n"
-           "    done\n"
-           "    case \"$command\" in\n"
-           "    \"\" | help) words=\"");
-    print_command_names();
-    print_option_names(&command_global);
-    printf("\" ;;\n");
-    for (size_t i = 0; i < command_count(); i++) {
-        if (strcmp(command_get(i)->name, "help") == 0)
-            continue;
-        printf("    %s) words=\"", command_get(i)->name);
-        print_option_names(command_get(i));
-        print_option_names(&command_global);
-        printf("%s\" ;;\n", takes_job(command_get(i)) ? " $(" JOB_NAMES ")" : "");
+    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    if (name_split_job(text, namespace_name, name))
+        offer(completion, text, NULL);
+}
+
+static void offer_names(const struct completion *completion, enum control_request_kind kind)
+{
+    char *usual = place_dir(&(struct command_line){0});
+    struct client client;
+    if (client_open_quietly(completion->directory ? completion->directory : usual, &client)) {
+        client.wait = wait_briefly;
+        client_send(&client, &(struct control_request){.kind = kind});
+        for (struct control_reply reply; client_next(&client, CONTROL_REPLY_END, &reply);) {
+            if (reply.kind == CONTROL_REPLY_JOB)
+                offer_name(completion, name_short_job(reply.is.job.job));
+            else if (reply.kind == CONTROL_REPLY_MEMBER && reply.is.member.state != CONTROL_LEFT)
+                offer_name(completion, reply.is.member.name);
+        }
     }
-    printf("    esac\n"
-           "    COMPREPLY=($(compgen -W \"$words\" -- \"$word\"))\n"
-           "}\n"
-           "complete -o default -F _katydid katydid\n");
+    client_close(&client);
+    free(usual);
 }
 
-static void print_zsh_option(const struct command_option *option)
+// The first word of each alternative of a usage, like `[add NAME|rm NAME]` or `RUN|JOB`.
+static void offer_usage(const struct completion *completion, const char *usage)
 {
-    printf(" \\\n            '%s--%s%s[%s]%s%s'", option->is_repeatable ? "*" : "", option->name,
-           option->argument ? "=" : "", option->help, option->argument ? ":" : "",
-           option->argument ? option->argument : "");
-}
-
-static void print_zsh(void)
-{
-    printf("#compdef katydid\n"
-           "_katydid() {\n"
-           "    local -a commands\n"
-           "    commands=(\n");
-    for (size_t i = 0; i < command_count(); i++)
-        printf("        '%s:%s'\n", command_get(i)->name, command_get(i)->help);
-    printf("    )\n"
-           "    if ((CURRENT == 2)); then\n"
-           "        _describe command commands\n"
-           "        return\n"
-           "    fi\n"
-           "    case \"$words[2]\" in\n");
-    for (size_t i = 0; i < command_count(); i++) {
-        const struct command *command = command_get(i);
-        printf("    %s)\n        _arguments", command->name);
-        for (size_t k = 0; k < command->option_count; k++)
-            print_zsh_option(&command->options[k]);
-        for (size_t k = 0; k < command_global.option_count; k++)
-            print_zsh_option(&command_global.options[k]);
-        if (takes_job(command))
-            printf(" \\\n            \"*:job:($(" JOB_NAMES "))\"\n        ;;\n");
-        else
-            printf(" \\\n            '*:word:_default'\n        ;;\n");
+    for (const char *at = usage; at; at = strchr(at, '|')) {
+        at += strspn(at, "|[");
+        const struct print_text word = print_format("%.*s", (int)strcspn(at, "|[] ."), at);
+        if (islower((unsigned char)word.text[0]))
+            offer(completion, word.text, NULL);
+        else if (strcmp(word.text, "JOB") == 0)
+            offer_names(completion, CONTROL_JOBS);
+        else if (strcmp(word.text, "NODE") == 0)
+            offer_names(completion, CONTROL_MEMBERS);
+        else if (strcmp(word.text, "COMMAND") == 0)
+            offer_commands(completion);
     }
-    printf("    esac\n"
-           "}\n"
-           "# From a folder of $fpath this file is itself the first completion.\n"
-           "if [[ $funcstack[1] == _katydid ]]; then _katydid \"$@\"; else compdef _katydid katydid; fi\n");
 }
 
-static void print_fish_option(const char *condition, const struct command_option *option)
+static void offer_next(struct completion *completion)
 {
-    printf("complete -c katydid%s -l %s%s -d '%s'\n", condition, option->name, option->argument ? " -r" : "",
-           option->help);
-}
-
-static void print_fish(void)
-{
-    for (size_t i = 0; i < command_global.option_count; i++)
-        print_fish_option("", &command_global.options[i]);
-    for (size_t i = 0; i < command_count(); i++) {
-        const struct command *command = command_get(i);
-        char condition[96];
-        printf("complete -c katydid -n __fish_use_subcommand -a %s -d '%s'\n", command->name, command->help);
-        snprintf(condition, sizeof condition, " -n '__fish_seen_subcommand_from %s'", command->name);
-        for (size_t k = 0; k < command->option_count; k++)
-            print_fish_option(condition, &command->options[k]);
-        if (takes_job(command))
-            printf("complete -c katydid%s -f -a \"(" JOB_NAMES ")\"\n", condition);
+    const char *word = completion->word, *equals = strchr(word, '=');
+    if (!completion->option && equals && strncmp(word, "--", 2) == 0) {
+        completion->option = find_option(completion->command, word);
+        completion->head_size = (int)(equals + 1 - word);
     }
+    const struct command_option *option = completion->option;
+    const struct command *command = completion->command;
+    if (option && option->argument)
+        offer_usage(completion, strcmp(option->name, "node") == 0 ? "NODE" : option->argument);
+    else if (word[0] == '-' || (command && completion->argument_count >= command->arguments.count_max))
+        offer_options(completion, command);
+    else if (!command)
+        offer_commands(completion);
+    else if (completion->argument_count == 0)
+        offer_usage(completion, command->arguments.usage);
 }
 
 int commands_completion(const struct command_line *line)
 {
-    const char *shell = command_line_argument(line, 0);
-    if (strcmp(shell, "bash") == 0)
-        print_bash();
-    else if (strcmp(shell, "zsh") == 0)
-        print_zsh();
-    else if (strcmp(shell, "fish") == 0)
-        print_fish();
-    else
-        return print_usage("no completion for `%s`; write bash, zsh or fish", shell);
+    const char *name = command_line_argument(line, 0);
+    struct completion completion = {.word = line->rest_count ? line->rest[line->rest_count - 1] : NULL};
+    for (size_t i = 0; i < COUNT_OF(SHELLS); i++) {
+        if (strcmp(name, SHELLS[i].name) == 0)
+            completion.shell = &SHELLS[i];
+    }
+    if (!completion.shell)
+        return print_usage("no completion for `%s`; write bash, zsh or fish", name);
+    if (!completion.word)
+        fputs(completion.shell->script, stdout);
+    else if (read_words(&completion, line->rest, line->rest_count - 1))
+        offer_next(&completion);
     return COMMAND_DONE;
 }

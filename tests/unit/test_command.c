@@ -131,7 +131,7 @@ static void near_words_are_found(void **state)
     assert_int_equal(typo_distance("kitten", "sitting"), 3);
 }
 
-// Completion scripts put help between single quotes and brackets.
+// Completion hands a shell one line for each word, with its help.
 static void the_table_is_fit_for_completion_scripts(void **state)
 {
     (void)state;
@@ -139,10 +139,10 @@ static void the_table_is_fit_for_completion_scripts(void **state)
         const struct command *command = command_get(i);
         assert_non_null(command->run);
         assert_ptr_equal(command_find(command->name), command);
-        assert_null(strpbrk(command->help, "'\"[]`\\"));
+        assert_null(strpbrk(command->help, "\t\n\\"));
         for (size_t k = 0; k < command->option_count; k++) {
             const struct command_option *option = &command->options[k];
-            assert_null(strpbrk(option->help, "'\"[]`\\"));
+            assert_null(strpbrk(option->help, "\t\n\\"));
             assert_true(strlen(option->name) + (option->argument ? strlen(option->argument) : 0) < 60);
         }
     }
