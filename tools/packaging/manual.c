@@ -79,17 +79,22 @@ static void begin_page(const char *folder, const char *name, const char *date)
     printf(".TH %s 1 %s \"katydid %s\"\n.ad l\n.nh\n.SH NAME\n%s \\- ", name, date, KATYDID_VERSION, name);
 }
 
-// Line by line as they are: a sample of YAML depends on its blanks.
+// Lines that begin with a blank stay as they are: a sample of YAML depends on it. The others flow, for a page
+// has less room than the 80 columns of a terminal.
 static void print_details(const char *details)
 {
     char line[128];
-    fputs(".SH DESCRIPTION\n.nf\n", stdout);
+    fputs(".SH DESCRIPTION\n", stdout);
     for (size_t size; *details; details += size + (details[size] == '\n')) {
         size = strcspn(details, "\n");
         snprintf(line, sizeof line, "%.*s", (int)size, details);
-        print_between("", line, "\n");
+        if (size == 0)
+            fputs(".PP\n", stdout);
+        else if (line[0] == ' ')
+            print_between(".nf\n", line, "\n.fi\n");
+        else
+            print_between("", line, "\n");
     }
-    fputs(".fi\n", stdout);
 }
 
 static void print_command(const struct command *command)
