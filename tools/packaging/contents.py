@@ -5,15 +5,17 @@ import cross
 import inputs
 import shell
 
-# Source package: (SPDX licence, its files that must go with a binary).
+# Source package: (SPDX licence, its files that must go with a binary). Of a file of code it is the first comment:
+# those are under terms of their own, which the package's licence names at most.
 LICENCES = {
-    "musl": ("MIT", ("COPYRIGHT",)),
+    "musl": ("MIT AND BSD-2-Clause", ("COPYRIGHT", "src/string/arm/memcpy.S")),
     "sqlite3": ("blessing", ("LICENSE.md",)),
-    "libuv1": ("MIT AND BSD-2-Clause AND ISC", ("LICENSE", "LICENSE-extra")),
+    "libuv1": ("MIT AND BSD-2-Clause AND ISC",
+               ("LICENSE", "LICENSE-extra", "include/uv/tree.h", "src/heap-inl.h", "src/idna.c", "src/inet.c")),
     "libsodium": ("ISC AND BSD-2-Clause AND CC0-1.0", ("LICENSE", "debian/copyright")),
     "protobuf-c": ("BSD-2-Clause", ("LICENSE",)),
     "libyaml": ("MIT", ("License",)),
-    "jansson": ("MIT", ("LICENSE",)),
+    "jansson": ("MIT", ("LICENSE", "src/memory.c")),
     "libzstd": ("BSD-3-Clause", ("LICENSE",)),
 }
 assert set(LICENCES) == {"musl", *cross.LIBRARIES}
@@ -21,11 +23,21 @@ assert set(LICENCES) == {"musl", *cross.LIBRARIES}
 LIBGCC, KERNEL_HEADERS = "GPL-3.0-or-later WITH GCC-exception-3.1", "GPL-2.0-only WITH Linux-syscall-note"
 
 
+def notice_in(path):
+    text = path.read_text().strip()
+    if path.suffix not in (".c", ".h", ".S"):
+        return text
+    comment = text[:text.index("*/") + 2]
+    if "Copyright" not in comment:
+        raise shell.Failure(f"{path} no longer begins with its terms; look where they are, and mend {__file__}")
+    return f"{path.name}:\n{comment}"
+
+
 def libraries_text(work):
     parts = []
     for name, (licence, files) in LICENCES.items():
         parts.append(f"==== {name} {inputs.find(name).version}: {licence} ====")
-        parts += [(inputs.get(work, name) / file).read_text().strip() for file in files]
+        parts += [notice_in(inputs.get(work, name) / file) for file in files]
     return "\n\n".join(parts) + "\n"
 
 

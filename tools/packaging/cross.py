@@ -4,6 +4,7 @@
 # no time. WORK/ARCHITECTURE/sysroot is kept until its inputs, its recipe or the compiler change.
 import collections
 import os
+import re
 import shutil
 from pathlib import Path
 
@@ -34,8 +35,8 @@ def emulator_of(target):
 
 
 def versions():
-    """Of the programs that have a say."""
-    return {name: shell.run(program, "--version").splitlines()[0] for name, program in
+    """Of the programs that have a say. In Debian 13 protoc-c warns before it answers."""
+    return {name: re.search(r".* \d+\.\d+\.\d+.*", shell.run(program, "--version"))[0] for name, program in
             (("clang", LLVM / "clang"), ("lld", LLVM / "ld.lld"), ("protoc-c", "protoc-c"))}
 
 
