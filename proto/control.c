@@ -6,7 +6,7 @@
 #include "proto/control.pb-c.h"
 
 static const struct codec_field REQUEST_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_BACKUP),
+    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_LOOK),
     CODEC_JOB_TEXT(2, struct control_request, job),
     CODEC_TEXT(3, struct control_request, run, LIMIT_TEXT_SIZE_MAX),
     CODEC_BLOBS(4, struct control_request, records, record_count, CONTROL_RECORD_COUNT_MAX,
@@ -334,3 +334,33 @@ static const struct codec_record REPLY = {
     .body_most = LIMIT_CONTROL_FRAME_SIZE_MAX, .read = read_reply, .write = write_reply};
 
 CODEC_FUNCTIONS(control_reply, struct control_reply, REPLY);
+
+bool control_is_for_guests(enum control_request_kind kind)
+{
+    switch (kind) {
+    case CONTROL_STATUS:
+    case CONTROL_MEMBERS:
+    case CONTROL_AUTHORITY:
+    case CONTROL_PUT:
+    case CONTROL_JOBS:
+    case CONTROL_JOB:
+    case CONTROL_RUNS:
+    case CONTROL_LOGS:
+    case CONTROL_WHY:
+    case CONTROL_OWNER:
+    case CONTROL_WAIT:
+    case CONTROL_SIGNED:
+    case CONTROL_INVITES:
+    case CONTROL_QUEUE:
+    case CONTROL_LOOK:
+        return true;
+    case CONTROL_DRAIN:
+    case CONTROL_LEAVE:
+    case CONTROL_CLOCK_TRUST:
+    case CONTROL_EMIT:
+    case CONTROL_REJOIN:
+    case CONTROL_BACKUP:
+        break;
+    }
+    return false;
+}

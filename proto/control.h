@@ -44,7 +44,12 @@ enum control_request_kind {
     // reply.record each: the table without orders; with `job` its history, `limit` due times of it; with
     // `run` too, `limit` segments of that output from from_number on
     CONTROL_BACKUP,
+    CONTROL_LOOK, // what would keep `job` from starting on the other nodes that it names: reply.story each
 };
+
+// Does it only read, or change nothing but by records that somebody has signed? All else is done in the name
+// of the node, and is for its owner.
+bool control_is_for_guests(enum control_request_kind kind);
 
 struct control_request {
     enum control_request_kind kind;

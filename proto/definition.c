@@ -169,6 +169,8 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, definition->life % 2 == 1);
     for (size_t i = 0; i < definition->need_count; i++)
         codec_check(codec, name_is_valid(bytes_of_text(definition->needs[i])));
+    for (size_t i = 0; i < definition->not_node_count; i++)
+        codec_check(codec, name_is_valid(bytes_of_text(definition->not_nodes[i])));
     codec_check(codec, definition->user[0] && definition_is_zone(definition->zone));
     codec_check(codec, (definition->argument_count > 0) != (definition->shell != NULL));
     codec_check(codec, definition->argument_count == 0 || *definition->argv[0]);
@@ -230,6 +232,9 @@ static const struct codec_field FIELDS[] = {
 
     CONDITIONS_ROW(90, struct definition, when),
     CODEC_LABELS(51, struct definition, where),
+    CODEC_TEXTS(150, struct definition, not_nodes, not_node_count, LIMIT_NOT_NODE_COUNT_MAX,
+                LIMIT_NAME_SIZE_MAX),
+    CODEC_STAMP(152, struct definition, retry_since),
     CODEC_NUMBER(55, struct definition, guarantee, 0, DEFINITION_AT_MOST_ONCE),
     CODEC_NUMBER(56, struct definition, retry_times, 0, LIMIT_RETRY_COUNT_MAX),
     CODEC_SPAN(57, struct definition, retry_delay_ms),
@@ -267,7 +272,7 @@ static struct hash definition_hash(const char *tag, const struct definition *def
 }
 
 // A build that has one has those before it.
-static const char *const NEEDS[] = {"limits", "placement", "extended-cron", "cron-habits"};
+static const char *const NEEDS[] = {"limits", "placement", "extended-cron", "cron-habits", "node-choice"};
 
 void definition_note_needs(struct definition *definition, bool has_extended_expression)
 {
@@ -282,6 +287,8 @@ void definition_note_needs(struct definition *definition, bool has_extended_expr
         definition->needs = &NEEDS[2];
     if (definition->background || definition->privileges) // else daemons die and mail is lost, and all is ok
         definition->needs = &NEEDS[3];
+    if (definition->not_node_count || definition->prefer[0])
+        definition->needs = &NEEDS[4];
     definition->need_count = definition->needs != NULL;
 }
 
@@ -308,6 +315,20 @@ uint32_t definition_parallel_count(const struct definition *definition)
     return definition->busy == DEFINITION_BUSY_ALLOW ? LIMIT_PARALLEL_COUNT_MAX : 1;
 }
 
+bool definition_allows_name(const struct definition *definition, const char *node)
+{
+    for (size_t i = 0; i < definition->not_node_count; i++)
+        if (strcmp(definition->not_nodes[i], node) == 0)
+            return false;
+    return !definition->node[0] || strcmp(definition->node, node) == 0;
+}
+
+bool definition_chooses_nodes(const struct definition *definition)
+{
+    return definition->node[0] || definition->where.count || definition->not_node_count ||
+           definition->prefer[0];
+}
+
 const char *definition_channel_name(const char *job)
 {
     static const char PREFIX[] = DEFINITION_CHANNELS "/";
@@ -324,6 +345,7 @@ void definition_set_version(struct definition *definition, const struct definiti
     definition->settle_count = of->settle_count;
     definition->schedule_version = of->schedule_version;
     definition->since = of->since;
+    definition->retry_since = of->retry_since;
     definition->authority_number = of->authority_number;
 }
 

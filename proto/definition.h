@@ -137,6 +137,7 @@ struct definition {
     size_t settle_count;
     uint64_t schedule_version; // 1 in a new life, and one more with each change of when it is due
     uint64_t since;            // stamp: the schedule version yields only due times after it
+    uint64_t retry_since;      // stamp: an attempt that ended before it was final then, and stays so
     uint64_t authority_number;
     const char *const *needs;
     size_t need_count;
@@ -163,6 +164,8 @@ struct definition {
 
     struct conditions when;
     struct labels where;
+    const char *const *not_nodes; // names
+    size_t not_node_count;
     struct resources demand;
     struct definition_group group;
     enum definition_spread spread;
@@ -193,6 +196,11 @@ void definition_encode(const struct definition *definition, struct buffer *out);
 void definition_note_needs(struct definition *definition, bool has_extended_expression);
 const char *definition_find_unmet_need(const struct definition *definition); // NULL: this build has all
 uint32_t definition_parallel_count(const struct definition *definition); // of its runs on one node, at most
+
+// Do `node` and `not_nodes` leave it the node of this name?
+bool definition_allows_name(const struct definition *definition, const char *node);
+// Does it choose among the nodes, by name or label?
+bool definition_chooses_nodes(const struct definition *definition);
 
 // "phone" of the job "notify/phone"; NULL: it is of another namespace.
 const char *definition_channel_name(const char *job);

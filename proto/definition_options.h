@@ -87,6 +87,9 @@ enum definition_preemptible {
            "io_pressure_below=10, link=eth0, unmetered=yes, command=LINE; waits up to --wait-limit")         \
     OPTION("where", "K=V", true, "only on nodes with this label")                                            \
     FIELD(52, NAME, node, 0, "node", HOW, "node", "NAME", "only on this node", NO_WORDS)                     \
+    OPTION("not-node", "NAME", true, "never on this node")                                                   \
+    FIELD(151, NAME, prefer, 0, "prefer", HOW, "prefer", "NAME",                                             \
+          "on this node, and on another only while it is away", NO_WORDS)                                    \
     OPTION("spread", "one|all|N", false, "on one matching node, on each, or on so many (default one)")       \
     OPTION("shards", "N", false, "in so many runs on the best nodes, each told its KATYDID_SHARD from 0")    \
     OPTION("rolling", "N|N%", false, "on each matching node, so many at a time")                             \

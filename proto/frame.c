@@ -196,6 +196,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_ZONE_WANT] = {name},
     [FRAME_RESUME] = {boottime},
     [FRAME_HEARTBEAT] = {ok},
+    [FRAME_LOOK] = {start, reason},
 };
 
 static void pass(struct wire *wire, struct frame *frame)

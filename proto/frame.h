@@ -50,6 +50,10 @@ enum frame_kind {
     FRAME_RESUME, // I have taken my jobs anew after a gap: accept starts again
     // both ways, each second; the runner's also at once when `ok` changes
     FRAME_HEARTBEAT,
+    // both ways: what would keep the definition in `start` from starting here? The answer has the same
+    // `start`,
+    // whose member and generation say who asked, and a reason; "": nothing would
+    FRAME_LOOK,
     FRAME_KIND_COUNT,
 };
 
@@ -129,7 +133,7 @@ struct frame {
     uint16_t index;                 // SHOW: of the item in the record
     bool ok;                        // FLOOR: accepted; HEARTBEAT of the runner: starts are accepted
     uint8_t rule;                   // DENIED: number of the check (RECORDS: 1-8), 0 stale or shutting down
-    char reason[FRAME_REASON_ROOM]; // FLOOR DENIED ENDED WATCH; "" none
+    char reason[FRAME_REASON_ROOM]; // FLOOR DENIED ENDED WATCH LOOK; "" none
     int32_t pid;                    // STARTED RUNNING
     int64_t started_ms;             // wall; STARTED RUNNING ENDED
     uint64_t taken[2];              // RUNNING TAKEN KEPT: bytes out of stdout and stderr since the start

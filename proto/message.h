@@ -188,8 +188,11 @@ int message_tell_decode(struct bytes body, struct message_tell *ret) WARN_UNUSED
 void message_tell_encode(const struct message_tell *tell, struct buffer *out);
 
 enum {
-    MESSAGE_ASK_QUEUE = 0xfe,  // what runs and waits there; told in one message
-    MESSAGE_ASK_LATEST = 0xff, // how the jobs that the asked node sees to went last
+    MESSAGE_ASK_QUEUE = 0xfe, // what runs and waits there; told in one message
+    // How the jobs that the asked node sees to went last. With a `cause`, instead: what would keep the
+    // definition with that id from starting there, told as the job's trouble. Older builds do not mind the
+    // cause.
+    MESSAGE_ASK_LATEST = 0xff,
 };
 
 struct message_ask {

@@ -24,6 +24,10 @@ void reason_set_list(struct reason *reason, const char *text, va_list arguments)
     int length = vsnprintf(reason->text, sizeof reason->text, text, arguments);
     if (length >= (int)sizeof reason->text)
         drop_cut_character(reason->text, sizeof reason->text - 1);
+    bool is_text = name_is_text(bytes_of_text(reason->text), SIZE_MAX); // what a file says may be anything
+    for (char *at = reason->text; !is_text && *at; at++)
+        if (*at < ' ' || *at > '~')
+            *at = '?';
 }
 
 void reason_set(struct reason *reason, const char *text, ...)

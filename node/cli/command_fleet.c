@@ -21,6 +21,7 @@ static const struct command_option AGENT[] = {
     {"no-beacon", NULL, false, "never call out to the local network when the others are lost"},
     {"metered", "IFACE", true, "traffic over this interface costs: jobs with --when unmetered=yes wait"},
     {"policy", "FILE", false, "what jobs may do here, beside /etc/katydid/policy"},
+    {"group", "NAME", false, "users of this group may read here, and change what their own keys allow"},
     {"slots", "N", false, "how many runs may go on here at once (default 4 for each core)"},
     {"resource", "K=V", true,
      "what it has for runs, like gpu=1; cpu=2 or memory=1G instead of what is found"},

@@ -302,6 +302,9 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_WATCH:
         triggers_watched(&core->schedule, frame);
         return;
+    case FRAME_LOOK:
+        ask_looked(&core->intake, frame);
+        return;
     case FRAME_STARTED:
     case FRAME_DENIED:
     case FRAME_ENDED:

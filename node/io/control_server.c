@@ -18,9 +18,10 @@ struct control_client {
     uv_write_t write;
     struct buffer writing; // frames that are with libuv
     struct buffer output;  // those said meanwhile: thousands of rows take few writes
-    bool is_asking;        // a request is with the core
-    bool is_known;         // the core has heard of this client
-    size_t untold_size;    // said since it was last told that all was taken
+    bool is_guest;
+    bool is_asking;     // a request is with the core
+    bool is_known;      // the core has heard of this client
+    size_t untold_size; // said since it was last told that all was taken
     uint8_t memory[READ_SIZE];
 };
 
@@ -75,12 +76,28 @@ static void lose_later(uv_idle_t *idle)
     lose(idle->data);
 }
 
+static void refuse_guest(struct control_client *client)
+{
+    struct buffer encoded = {0};
+    const struct control_reply reply = {.kind = CONTROL_REPLY_END,
+                                        .last = true,
+                                        .exit_status = 1,
+                                        .text = "no key of yours signs that: it is done in the name of this "
+                                                "machine; run it as root, or as the agent's user"};
+    control_reply_encode(&reply, &encoded);
+    client->is_asking = true;
+    control_server_reply(client->server, client->id, buffer_view(&encoded), true);
+    buffer_deinit(&encoded);
+}
+
 static void ask(struct control_client *client, struct bytes message)
 {
     struct arena arena = {0};
     struct event event = {.kind = EVENT_CONTROL, .is.control.client = client->id};
     if (control_request_decode(message, &arena, &event.is.control.request)) {
         lose(client);
+    } else if (client->is_guest && !control_is_for_guests(event.is.control.request.kind)) {
+        refuse_guest(client);
     } else {
         client->is_asking = client->is_known = true;
         client->untold_size = 0;
@@ -143,7 +160,15 @@ static void hand_on_later(uv_idle_t *idle)
     hand_on(client);
 }
 
-static bool is_allowed(const struct control_client *client)
+static size_t count_guests(const struct control_server *server)
+{
+    size_t count = 0;
+    for (const struct control_client *client = server->clients; client; client = client->next)
+        count += client->is_guest;
+    return count;
+}
+
+static bool let_in(struct control_client *client)
 {
     struct ucred peer;
     socklen_t size = sizeof peer;
@@ -151,7 +176,9 @@ static bool is_allowed(const struct control_client *client)
     if (uv_fileno((const uv_handle_t *)&client->pipe, &descriptor) ||
         getsockopt(descriptor, SOL_SOCKET, SO_PEERCRED, &peer, &size))
         return false;
-    return peer.uid == 0 || peer.uid == client->server->owner;
+    client->is_guest = peer.uid != 0 && peer.uid != client->server->owner;
+    return !client->is_guest ||
+           (client->server->has_guests && count_guests(client->server) <= LIMIT_CONTROL_CLIENT_COUNT_MAX / 2);
 }
 
 // Said once each time it gets crowded: whoever keeps connecting shall not fill the log.
@@ -182,7 +209,7 @@ static void connected(uv_stream_t *listener, int status)
     uv_pipe_init(server->loop, &client->pipe, 0);
     uv_idle_init(server->loop, &client->idle);
     client->pipe.data = client->idle.data = client;
-    if (uv_accept(listener, (uv_stream_t *)&client->pipe) || !is_allowed(client) || is_crowded(server)) {
+    if (uv_accept(listener, (uv_stream_t *)&client->pipe) || !let_in(client) || is_crowded(server)) {
         server->refused++;
         drop(client);
         return;

@@ -1,11 +1,13 @@
 // control_server.h - the agent's end of DIR/control: who may ask, frames in, replies out.
 //
 // The socket is the runner's, handed over listening, so that a client waits through a restart of this
-// process. Only root and the owner of DIR may ask (SO_PEERCRED). A client has one request at a time: the
-// next is read when the last reply has been given. Nothing a client does costs more than a frame and one
-// answer. Of a log, which may be longer than memory, the core says a piece, and the next one when it hears
-// that this one has been taken (EVENT_CONTROL_DRAINED, after each CONTROL_SERVER_PIECE_SIZE or more). All
-// other answers come in one piece, bounded by the table and by the limits of queries.
+// process. Root and the owner of DIR may ask anything (SO_PEERCRED). Where there are guests, whoever else the
+// mode of the socket lets connect is one: guests ask what control_is_for_guests says, and have half of the
+// places. A client has one request at a time: the next is read when the last reply has been given. Nothing a
+// client does costs more than a frame and one answer. Of a log, which may be longer than memory, the core
+// says a piece, and the next one when it hears that this one has been taken (EVENT_CONTROL_DRAINED, after
+// each CONTROL_SERVER_PIECE_SIZE or more). All other answers come in one piece, bounded by the table and by
+// the limits of queries.
 #ifndef NODE_IO_CONTROL_SERVER_H
 #define NODE_IO_CONTROL_SERVER_H
 
@@ -30,6 +32,7 @@ struct control_server {
     bool is_started;
     bool is_waiting;                // somebody connected before control_server_start
     uid_t owner;                    // of DIR
+    bool has_guests;                // false at first
     size_t queue_size_max;          // CONTROL_SERVER_QUEUE_SIZE_MAX
     struct control_client *clients; // owned
     size_t client_count;

@@ -354,6 +354,7 @@ static bool open_rooms(struct daemon *daemon)
     if (!result)
         result = control_server_open(&daemon->control, &daemon->loop, &daemon->feed, CHILD_CONTROL_FD,
                                      owner_of_control());
+    daemon->control.has_guests = daemon->options.has_guests;
     if (result)
         notice_say(EFFECT_ERROR, "the network process needs the descriptors its runner gives it: %s",
                    uv_strerror(result));

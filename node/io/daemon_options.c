@@ -31,6 +31,8 @@ static bool read_other(const char *option, const char *text, struct daemon_optio
 {
     if (strcmp(option, "--beacon") == 0)
         options->has_no_beacon = strcmp(text, "no") == 0;
+    else if (strcmp(option, "--guests") == 0)
+        options->has_guests = strcmp(text, "yes") == 0;
     else if (strcmp(option, "--queue") == 0)
         options->discipline = text;
     else if (strcmp(option, "--resource") == 0 && options->resource_count < RESOURCES_COUNT_MAX)

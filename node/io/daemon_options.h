@@ -10,6 +10,7 @@ struct daemon_options {
     struct address seeds[LIMIT_ADDRESS_COUNT_MAX];
     size_t seed_count;
     bool has_no_beacon;
+    bool has_guests; // node/io/control_server.h
     struct resources_item resources[RESOURCES_COUNT_MAX];
     size_t resource_count;
     const char *discipline; // one of the words; NULL: none

@@ -117,11 +117,76 @@ class Words(story.Story):
         for name, note in notes.items():
             self.assertIn(cases[name][1], note)
         self.assertIn("a script needs a first line", one.run("run", "bare", "--wait", status=fleet.FAILED).stdout)
+        self.assertRegex(one.run("run", "crlf-by-shell", "--wait", status=fleet.FAILED).stdout, "exit 127: .* as on Windows")
         added = one.run("add", "once", "--at", "02:30", "--user", user, "--", crlf)
         self.assertRegex(added.stdout, r"\nonce .*\nnote  for every day: katydid set once --daily 02:30\n$")
         self.assertIn("end as on Windows", added.stderr)
         renamed = one.run("apply", "-", "--user", user, stdin="katydid: 1\njobs: {fine: {every: 1w, run: [date]}}")
         self.assertIn("well does what fine does and is not in the files", renamed.stderr)
+
+    def test_a_script_that_a_shell_fails_at_is_named(self):
+        one = self.fleet.first_node()
+        with open(self.script("odd", ""), "wb") as file:
+            file.write(b"#!/no/\xff\n")
+        for name, line, reason in (
+                ("odd", self.fleet.path("odd"), r"^exit 127: .*odd is written for /no/\?, which is not on one$"),
+                ("bare", self.script("bare", "print('python')\n"), "^exit 2: .*bare on one has no first line like #!"),
+                ("own", self.script("own", "exit 3\n"), "^exit 3$"),
+                ("mended", self.fleet.path("odd") + " || true", None)):
+            one.add(name, "--every", "1w", "--shell", line)
+            run = one.ask("run", name, "--wait", status=fleet.FAILED if reason else fleet.DONE)
+            self.assertRegex(run["reason"] or "", reason or "^$")
+
+    def test_a_failure_is_not_tried_again_by_a_later_retry(self):
+        one = self.fleet.first_node()
+        one.add("job", "--every", "1w", "--shell", f"echo $KATYDID_ATTEMPT >> {self.fleet.path('attempts')}; false")
+        one.run("run", "job", "--wait", status=fleet.FAILED)
+        one.run("set", "job", "--retry", "1")
+        one.run("set", "job", "--note", "and not by the next change")
+        one.run("run", "job", "--wait", status=fleet.FAILED)
+        with open(self.fleet.path("attempts"), encoding="utf-8") as attempts:
+            self.assertEqual(attempts.read().split(), ["1", "1", "2"])
+
+    def test_other_machines_are_chosen_and_looked_at(self):
+        one = self.fleet.first_node()
+        two = self.fleet.join("two", one)
+        fleet.wait_until(lambda: one.status()["members"]["alive"] == 2, 30, "they know each other")
+        crlf, mark = self.script("crlf", "#!/bin/sh\r\n"), self.fleet.path("mark")
+        one.add("job", "--every", "1w", "--not-node", "one", "--", self.script("marks", f"#!/bin/sh\ntouch {mark}\n"))
+        self.assertEqual(one.ask("owner", "job")["owner"], "two")
+        self.assertIn("never to run there", one.run("run", "job", "--on", "one", status=fleet.FAILED).stderr)
+        self.assertIn("rules out", one.run("set", "job", "--prefer", "one", status=fleet.USAGE).stderr)
+        self.assertIn("did you mean two?", one.run("set", "job", "--unset", "not-node", "--prefer", "tow").stderr)
+        one.run("set", "job", "--prefer", "two", "--not-node", "far", "--not-node", "off")
+        self.assertIn("two first, not far, not off", one.run("check", "-", stdin=one.run("export").stdout).stdout)
+        self.assertFalse(os.path.exists(mark))
+        one.run("set", "job", "--node", "two", "--unset", "prefer", "--unset", "not-node")
+
+        def noted(note, *options):
+            """A machine that is slow to answer is not waited for."""
+            def is_noted():
+                self.changes += 1
+                return note in one.run("set", "job", "--note", str(self.changes), *options).stderr
+            fleet.wait_until(is_noted, 60, note)
+
+        self.changes = 0
+        noted("crlf on two end as on Windows", "--", crlf)
+        noted("on two: directory: No such file or directory: /no/such", "--directory", "/no/such", "--", "true")
+        if os.geteuid() == 0:
+            noted("there is no user nobody2 on two", "--user", "nobody2", "--directory", "/")
+            noted("the job's user may not run", "--user", "nobody", "--", os.path.join(two.directory, "runner", "guess"))
+
+    def test_an_owner_that_is_too_old_is_named_elsewhere(self):
+        one = self.fleet.first_node()
+        two = self.fleet.join("two", one, start=False)
+        with open(fleet.BINARY, "rb") as ours, open(self.script("older", ""), "wb") as older:
+            older.write(ours.read().replace(b"node-choice\0", b"none-of-use\0"))
+        two.command = lambda *arguments: [*two.prefix, self.fleet.path("older"), "--dir", two.directory, *arguments]
+        two.start()
+        one.add("job", "--every", "1w", "--not-node", "one", "--", "true")
+        said = "denied: it needs node-choice, and two is too old"
+        fleet.wait_until(lambda: said in one.run("status", status=None).stdout, 60, "status says it")
+        fleet.wait_until(lambda: said in one.run("jobs").stdout, 60, "jobs says it")
 
     def test_screens_fit_and_begin_with_what_went_wrong(self):
         one = self.fleet.first_node()
@@ -153,6 +218,9 @@ class Words(story.Story):
         self.assertNotIn("copies", "".join(shown(r"^failed: exit 12, .*\n  > no tape\n", "why", "tape")))
         shown(r"failed, exit 12; log: .*\n.*copies", "why", "tape", "--all")
         shown(r"\(by hand\)", "runs")
+        one.add("wide", "--cron", "1,7,9,20 2,5,9 1,15,L 1,4,9 *", "--zone", "Europe/Berlin", "--shell", "echo word; " * 20)
+        shown(r"shell: .*\n {8}\S", "show", "wide")
+        shown(r"  when    .*\n {10}\S(.*\n)+  clock   ", "check", self.script("jobs.yaml", one.run("export").stdout))
         two.kill()
         shown(r"\na-second +dead .*\s+(away since|not heard since).*\none ", "members")
         shown(r"\nsensor .* \? .*\n  no eligible node: a-second is away", "jobs")

@@ -151,6 +151,14 @@ struct shape { // what a definition points to
     const char *argv[1 + SIM_JOB_WORD_MAX];
 };
 
+static void name_nodes(const struct sim_job *job, struct definition *definition)
+{
+    snprintf(definition->node, sizeof definition->node, "%s", job->node ? job->node : "");
+    snprintf(definition->prefer, sizeof definition->prefer, "%s", job->prefer ? job->prefer : "");
+    definition->not_nodes = &job->not_node;
+    definition->not_node_count = job->not_node != NULL;
+}
+
 static struct definition definition_of(const struct sim_job *job, struct shape *shape)
 {
     *shape = (struct shape){.argv = {"work"}};
@@ -200,7 +208,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
     snprintf(definition.name, sizeof definition.name, "%s", job->name);
     definition.needs = job->needs ? &job->needs : NULL;
     definition.need_count = job->needs != NULL;
-    snprintf(definition.node, sizeof definition.node, "%s", job->node ? job->node : "");
+    name_nodes(job, &definition);
     for (size_t i = 0; i < SIM_JOB_WORD_MAX && job->work[i]; i++)
         shape->argv[definition.argument_count++] = job->work[i];
     shape->trigger.kind = job->cron ? DEFINITION_CRON : job->every_ms ? DEFINITION_EVERY : DEFINITION_AT;

@@ -42,8 +42,9 @@ struct sim_job {
     enum definition_spread spread;
     struct parts parts;
     enum definition_retry_on retry_on;
-    const char *node;  // NULL: any
-    const char *needs; // a feature; NULL: none
+    const char *node;              // NULL: any
+    const char *not_node, *prefer; // NULL: none
+    const char *needs;             // a feature; NULL: none
     uint32_t retry_times;
     uint64_t retry_delay_ms;
     uint32_t retry_growth_milli;

@@ -359,7 +359,7 @@ struct job *support_room_job(struct support_room *room, const struct definition 
     job->max_clock_error_ms = made.max_clock_error_ms;
     job->is_each = made.spread == DEFINITION_SPREAD_ALL;
     job->parts_kind = (uint8_t)made.parts.kind;
-    job->is_anywhere = !made.where.count && !made.node[0];
+    job->is_anywhere = !definition_chooses_nodes(&made);
     job->zone_tag = jobs_zone_tag(&made);
     job->slot_count = made.trigger_count;
     job->slots = base_alloc(job->slot_count, sizeof *job->slots);

@@ -104,12 +104,12 @@ static void a_loss_is_run_again_at_once_and_twice_at_most(void **state)
     (void)state;
     struct definition definition = definition_with(0, 60000);
     assert_int_equal(retry_delay_ms(&definition, 1, LEDGER_LOST), 0);
-    assert_true(retry_is_wanted(&definition, 1, LEDGER_LOST));
-    assert_true(retry_is_wanted(&definition, 2, LEDGER_LOST));
-    assert_false(retry_is_wanted(&definition, 3, LEDGER_LOST));
-    assert_false(retry_is_wanted(&definition, 1, LEDGER_FAILED));
+    assert_true(retry_is_wanted(&definition, 1, LEDGER_LOST, 0));
+    assert_true(retry_is_wanted(&definition, 2, LEDGER_LOST, 0));
+    assert_false(retry_is_wanted(&definition, 3, LEDGER_LOST, 0));
+    assert_false(retry_is_wanted(&definition, 1, LEDGER_FAILED, 0));
     definition.on_lost = DEFINITION_ON_LOST_REPORT;
-    assert_false(retry_is_wanted(&definition, 1, LEDGER_LOST));
+    assert_false(retry_is_wanted(&definition, 1, LEDGER_LOST, 0));
 }
 
 static void delays_grow_up_to_a_day(void **state)

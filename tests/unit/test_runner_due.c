@@ -29,6 +29,13 @@ static void another_selector_node_or_target(void **state)
     strcpy(definition.node, "gw-1");
     start = support_attack_define(runner, &definition);
     support_attack_denied(runner, &start, 3, "gw-1");
+    definition = support_runner_definition(runner, "ruled-out", "true");
+    char own[NAME_ROOM];
+    snprintf(own, sizeof own, "node-%d", SUPPORT_RUNNER_NODE);
+    definition.not_nodes = (const char *[]){"gw-1", own};
+    definition.not_node_count = 2;
+    start = support_attack_define(runner, &definition);
+    support_attack_denied(runner, &start, 3, "never to run on");
     definition = support_runner_definition(runner, "here", "true");
     definition.where = (struct labels){storage, 1};
     start = support_attack_define(runner, &definition);

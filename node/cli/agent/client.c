@@ -31,7 +31,9 @@ static bool is_empty(const char *directory)
 static int refuse_connect(const char *directory, int error)
 {
     if (error == EACCES || error == EPERM)
-        return print_status(COMMAND_NO_AGENT, "%s belongs to somebody else; run this as its owner or as root",
+        return print_status(COMMAND_NO_AGENT,
+                            "%s belongs to somebody else; run this as its owner or as root, or have them "
+                            "start the agent with `--group NAME` for a group that you are in",
                             directory);
     if (is_empty(directory))
         return print_status(COMMAND_NO_AGENT,
@@ -71,7 +73,7 @@ static int connect_control(const char *directory, int *ret_socket)
 
 int client_open(const struct command_line *line, struct client *ret_client)
 {
-    *ret_client = (struct client){.socket = -1, .directory = place_dir(line)};
+    *ret_client = (struct client){.socket = -1, .directory = place_agent(line)};
     int error = connect_control(ret_client->directory, &ret_client->socket);
     return error ? refuse_connect(ret_client->directory, -error) : COMMAND_DONE;
 }

@@ -1,5 +1,6 @@
 #include "node/cli/agent/demand.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -44,7 +45,7 @@ bool demand_may_run(const struct signer *signer, const struct definition *defini
     const struct scope *scope = &signer->operator_->grants[signer->operator_->grant_count - 1].scope;
     return labels_cover(&member->labels, &scope->labels) &&
            labels_cover(&member->labels, &definition->where) &&
-           (!definition->node[0] || strcmp(definition->node, member->name) == 0);
+           definition_allows_name(definition, member->name);
 }
 
 // The shares of each resource that it lacks, summed: bytes and cores cannot be added otherwise.
@@ -164,29 +165,37 @@ static int check_parts(const struct definition *definition, size_t matching)
 }
 
 // It may join later; most likely its name was mistyped, or is that of its host.
-static void notice_stranger(const struct definition *definition, struct demand_nodes *nodes)
+static void notice_stranger(const char *name, const char *effect, struct demand_nodes *nodes)
 {
-    struct typo typo = {.typed = definition->node};
-    if (strcmp(nodes->stranger, definition->node) == 0)
+    struct typo typo = {.typed = name};
+    if (!name[0] || strcmp(nodes->stranger, name) == 0)
         return;
     for (size_t i = 0; i < nodes->count; i++)
-        if (strcmp(nodes->members[i].name, definition->node) == 0)
+        if (strcmp(nodes->members[i].name, name) == 0)
             return;
     for (size_t i = 0; i < nodes->count; i++)
         typo_offer(&typo, nodes->members[i].name);
-    print_notice("%s is no member, so its jobs cannot run until it joins; %s", definition->node,
+    print_notice("%s is no member, so %s; %s", name, effect,
                  typo_hint(&typo, "`katydid members` has the names").text);
-    memcpy(nodes->stranger, definition->node, sizeof nodes->stranger);
+    snprintf(nodes->stranger, sizeof nodes->stranger, "%s", name);
+}
+
+static void notice_strangers(const struct definition *definition, struct demand_nodes *nodes)
+{
+    notice_stranger(definition->node, "its jobs cannot run until it joins", nodes);
+    notice_stranger(definition->prefer, "others run what prefers it", nodes);
+    for (size_t i = 0; i < definition->not_node_count; i++)
+        notice_stranger(definition->not_nodes[i], "to rule it out changes nothing", nodes);
 }
 
 int demand_check_among(struct session *session, const struct definition *definition,
                        struct demand_nodes *nodes)
 {
-    if (!definition->demand.count && !definition->parts.kind && !definition->node[0])
+    if (!definition->demand.count && !definition->parts.kind && !definition_chooses_nodes(definition))
         return COMMAND_DONE;
     int status = demand_nodes_ask(&session->client, nodes);
-    if (status == COMMAND_DONE && definition->node[0])
-        notice_stranger(definition, nodes);
+    if (status == COMMAND_DONE)
+        notice_strangers(definition, nodes);
     if (status == COMMAND_DONE && definition->demand.count)
         status = check_room(session, definition, nodes);
     return status == COMMAND_DONE ? check_parts(definition, count_matching(session, definition, nodes))

@@ -192,6 +192,10 @@ void job_view_where(const struct definition *definition, struct buffer *out)
     for (size_t i = 0; i < definition->where.count; i++)
         print_append(out, "%s%s=%s", out->size > start ? ", " : "", definition->where.items[i].key,
                      definition->where.items[i].value);
+    if (definition->prefer[0])
+        print_append(out, "%s%s first", out->size > start ? ", " : "", definition->prefer);
+    for (size_t i = 0; i < definition->not_node_count; i++)
+        print_append(out, "%snot %s", out->size > start ? ", " : "", definition->not_nodes[i]);
     if (out->size == start)
         buffer_add_text(out, spread.text[0] ? spread.text : "any");
     else if (spread.text[0])
@@ -241,6 +245,9 @@ json_t *job_view_document(const struct job_view *view)
     json_object_set_new(object, "zone", document_text(definition->zone));
     json_object_set_new(object, "where", document_labels(&definition->where));
     json_object_set_new(object, "node", document_text_or_null(definition->node));
+    json_object_set_new(object, "not_node",
+                        document_texts(definition->not_nodes, definition->not_node_count));
+    json_object_set_new(object, "prefer", document_text_or_null(definition->prefer));
     json_object_set_new(object, "spread", json_string(job_spread_word(definition).text));
     json_object_set_new(object, "rolling", rolling_document(&definition->parts));
     json_object_set_new(object, "owner", document_text_or_null(row->owner));

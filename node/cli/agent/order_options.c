@@ -78,6 +78,9 @@ static int check_node(const struct session *session, const struct directory_node
     if (definition->node[0] && strcmp(definition->node, node->name) != 0)
         return print_failure("--on %s: %s is pinned to %s; leave out --on to run it there", node->name, job,
                              definition->node);
+    if (!definition_allows_name(definition, node->name))
+        return print_failure("--on %s: %s is never to run there; `katydid show %s` says so", node->name, job,
+                             job);
     if (!labels_cover(&node->labels, &definition->where))
         return print_failure("--on %s: it lacks labels that %s asks for; `katydid show %s` names them",
                              node->name, job, job);

@@ -26,15 +26,36 @@ static const char *find_chosen(const struct command_line *line, const char *opti
     return chosen && *chosen ? chosen : NULL;
 }
 
+static const char *system_dir(void)
+{
+    return access("/etc/openwrt_release", F_OK) == 0 ? PLACE_OPENWRT_DIR : PLACE_SYSTEM_DIR;
+}
+
 char *place_dir(const struct command_line *line)
 {
     const char *chosen = find_chosen(line, "dir", "KATYDID_DIR");
     if (chosen)
         return base_copy_text(chosen);
     if (geteuid() == 0)
-        return base_copy_text(access("/etc/openwrt_release", F_OK) == 0 ? PLACE_OPENWRT_DIR
-                                                                        : PLACE_SYSTEM_DIR);
+        return base_copy_text(system_dir());
     return print_new("%s/.local/share/katydid", home());
+}
+
+static bool has_node(const char *directory)
+{
+    char *path = print_new("%s/runner", directory);
+    bool is_there = access(path, F_OK) == 0;
+    free(path);
+    return is_there;
+}
+
+char *place_agent(const struct command_line *line)
+{
+    char *directory = place_dir(line);
+    if (find_chosen(line, "dir", "KATYDID_DIR") || has_node(directory) || !has_node(system_dir()))
+        return directory;
+    free(directory);
+    return base_copy_text(system_dir());
 }
 
 char *place_keys(const struct command_line *line, const struct fleet_id *fleet)

@@ -10,6 +10,9 @@
 
 // --dir, else $KATYDID_DIR, else one of those for root, else ~/.local/share/katydid. free() it.
 char *place_dir(const struct command_line *line);
+// Whom a command asks: the same; but who has named no place and has no node asks that of root, if there is
+// one.
+char *place_agent(const struct command_line *line);
 // --keys, else $KATYDID_KEYS, else ~/.config/katydid/<first 16 hexadecimal digits of the fleet id>. free()
 // it.
 char *place_keys(const struct command_line *line, const struct fleet_id *fleet);

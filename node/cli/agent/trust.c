@@ -12,15 +12,21 @@
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
 
-int trust_read_pin(const char *directory, struct pin *ret_pin)
+static int read_pin_in(const char *path, struct pin *ret_pin)
 {
-    char *path = keystore_path(directory, "runner");
-    int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int folder = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
     int error = folder < 0 ? -errno : pin_load(folder, ret_pin);
     if (folder >= 0)
         close(folder);
-    free(path);
     return error;
+}
+
+int trust_read_pin(const char *directory, struct pin *ret_pin)
+{
+    char *path = keystore_path(directory, "runner");
+    int error = read_pin_in(path, ret_pin);
+    free(path);
+    return error == -EACCES && read_pin_in(directory, ret_pin) == 0 ? 0 : error; // the copy for guests
 }
 
 int trust_load_pin(const char *directory, struct pin *ret_pin)

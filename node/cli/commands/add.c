@@ -147,6 +147,7 @@ static void tell_prospects(const struct command_line *line, struct session *sess
 {
     struct prospect prospect = {0};
     size_t node_count = prospect_tell(&prospect, session, definition);
+    prospect_tell_others(&prospect, session, definition);
     prospect_deinit(&prospect);
     if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE && !command_line_has(line, "json"))
         print_line("note  if the network splits, each side runs it; not so with --node");

@@ -2,6 +2,7 @@
 // CHILD_ARGUMENT as its first word.
 #include "node/cli/commands/agent.h"
 
+#include <grp.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -14,7 +15,7 @@
 #include "node/io/runner/runner.h"
 
 struct words {
-    const char *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + 2)]; // options and their values
+    const char *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + 3)]; // options and their values
     size_t count;
     char resources[RESOURCES_COUNT_MAX][RESOURCES_NAME_ROOM + RESOURCES_TEXT_ROOM];
 };
@@ -113,6 +114,22 @@ static int read_metered(const struct command_line *line, struct sensors_machine 
     return COMMAND_DONE;
 }
 
+static int read_group(const struct command_line *line, struct words *words, struct runner_options *options)
+{
+    const char *name = command_line_find(line, "group");
+    const struct group *group = name ? getgrnam(name) : NULL;
+    if (!name)
+        return COMMAND_DONE;
+    if (!group)
+        return print_usage("--group %.60s: this machine has no such group; `groupadd %.60s` makes it", name,
+                           name);
+    options->has_guests = true;
+    options->guests = group->gr_gid;
+    words->items[words->count++] = "--guests";
+    words->items[words->count++] = "yes";
+    return COMMAND_DONE;
+}
+
 static int read_options(const struct command_line *line, struct words *words, struct runner_options *options)
 {
     struct places_wish *places = &options->places;
@@ -127,6 +144,8 @@ static int read_options(const struct command_line *line, struct words *words, st
         status = read_places(line, "seed", places->seeds, &places->seed_count);
     if (status == COMMAND_DONE)
         status = read_metered(line, &options->machine);
+    if (status == COMMAND_DONE)
+        status = read_group(line, words, options);
     if (command_line_has(line, "no-beacon")) {
         words->items[words->count++] = "--beacon";
         words->items[words->count++] = "no";

@@ -334,6 +334,15 @@ static int put_plan(struct plan *plan)
     return status;
 }
 
+static void notice_elsewhere(struct plan *plan)
+{
+    struct prospect prospect = {0};
+    for (size_t i = 0; i < plan->count; i++)
+        if (plan->steps[i].kind == STEP_ADDED || plan->steps[i].kind == STEP_CHANGED)
+            prospect_tell_others(&prospect, &plan->session, &plan->steps[i].wanted->definition);
+    prospect_deinit(&prospect);
+}
+
 static int carry_out(const struct command_line *line, struct plan *plan)
 {
     bool is_dry = command_line_has(line, "dry-run");
@@ -347,6 +356,8 @@ static int carry_out(const struct command_line *line, struct plan *plan)
         return status;
     print_plan(line, plan, is_dry ? "--dry-run" : "");
     notice_never(plan);
+    if (!is_dry)
+        notice_elsewhere(plan);
     return COMMAND_DONE;
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "node/cli/agent/cycle.h"
+#include "node/cli/agent/job_view.h"
 #include "node/cli/agent/option.h"
 #include "node/cli/agent/trigger_view.h"
 #include "node/cli/commands.h"
@@ -12,6 +13,7 @@
 #include "node/cli/job/preview.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/wrap.h"
 #include "node/core/calendar/instant.h"
 #include "node/core/calendar/text/dst_note.h"
 #include "node/core/calendar/text/explain.h"
@@ -84,7 +86,7 @@ static json_t *list_changes(const struct definition *definition, const struct zo
         json_array_append_new(list, json_pack("{s:o, s:s, s:s}", "at", document_time(change.at_s * 1000),
                                               "change", when, "effect", what));
         if (!is_silent)
-            print_line("  clock   %s: %s", when, what);
+            wrap_field("  clock   ", "%s: %s", when, what);
         at_s = change.at_s;
     }
     return list;
@@ -108,9 +110,9 @@ static json_t *list_times(const struct preview *preview, const struct definition
             json_array_append_new(ret_blackouts, document_time(due_ms));
     }
     if (!is_json && never)
-        print_line("  %s  never: %s", json_array_size(list) ? "but   " : "next  ", never);
+        wrap_field(json_array_size(list) ? "  but     " : "  next    ", "never: %s", never);
     else if (!is_json && json_array_size(list) && json_array_size(list) == json_array_size(ret_blackouts))
-        print_line("          %s", preview_outside(preview, preview->zone.zone, due_ms).text);
+        wrap_field("          ", "%s", preview_outside(preview, preview->zone.zone, due_ms).text);
     return list;
 }
 
@@ -122,9 +124,17 @@ static json_t *list_triggers(const struct definition *definition, const struct p
         trigger_view_explain(definition, i, preview->zone.zone, words);
         json_array_append_new(list, document_text(words));
         if (!is_json)
-            print_line("  %s    %s", i ? "or  " : "when", words);
+            wrap_field(i ? "  or      " : "  when    ", "%s", words);
     }
     return list;
+}
+
+static void print_where(const struct definition *definition)
+{
+    struct buffer words = {0};
+    job_view_where(definition, &words);
+    wrap_field("  where   ", "%s", (const char *)words.data);
+    buffer_deinit(&words);
 }
 
 static json_t *check_job(const struct definition *definition, bool is_json)
@@ -144,11 +154,13 @@ static json_t *check_job(const struct definition *definition, bool is_json)
     trigger_view_modifiers(definition, modifiers);
     json_object_set_new(object, "but", document_text_or_null(modifiers));
     if (modifiers[0] && !is_json)
-        print_line("  but     %s", modifiers);
+        wrap_field("  but     ", "%s", modifiers);
     job_spread_explain(&definition->parts, parts);
     json_object_set_new(object, "runs", document_text_or_null(parts));
     if (parts[0] && !is_json)
-        print_line("  runs    %s", parts);
+        wrap_field("  runs    ", "%s", parts);
+    if (definition_chooses_nodes(definition) && !is_json)
+        print_where(definition);
     json_object_set_new(object, "next", list_times(&preview, definition, is_json, blackouts));
     json_object_set_new(object, "in_blackout", blackouts);
     char room[PREVIEW_WHY_ROOM];
@@ -255,7 +267,7 @@ static void print_crowd(const struct crowd *crowd, const json_t *names)
     for (size_t i = 0; i < MIN_OF(json_array_size(names), (size_t)CHECK_NAMES_SHOWN); i++)
         phrase_add(&phrase, "%s%s", i ? ", " : "", json_string_value(json_array_get(names, i)));
     instant_print(crowd->due_ms, utc);
-    print_line("clash: %zu jobs are due at one instant, %s and %zu times more within %d days: %s%s",
+    wrap_field("clash: ", "%zu jobs are due at one instant, %s and %zu times more within %d days: %s%s",
                crowd->count, utc, crowd->times - 1, (int)CHECK_CLASH_DAYS, some,
                crowd->count > CHECK_NAMES_SHOWN ? " ..." : "");
 }

@@ -132,6 +132,7 @@ static void tell_prospects(struct editing *editing, const struct definition *def
     char job[NAME_JOB_ROOM];
     memcpy(job, editing->view->job, sizeof job);
     prospect_tell(&prospect, editing->session, definition);
+    prospect_tell_others(&prospect, editing->session, definition);
     prospect_deinit(&prospect);
     session_notice_problem(editing->session, job);
 }

@@ -289,7 +289,7 @@ static int print_result(const struct task *task)
 static void find_own_name(const struct command_line *line, char ret_name[NAME_ROOM])
 {
     struct pin pin;
-    char *directory = place_dir(line);
+    char *directory = place_agent(line);
     option_host_name(ret_name);
     if (trust_read_pin(directory, &pin) == 0)
         memcpy(ret_name, pin.node_name, NAME_ROOM);

@@ -71,7 +71,7 @@ static bool key_request_parse(const char *text, struct key_request *ret_request)
 static int load_fleet(const struct command_line *line, struct fleet_id *ret_fleet)
 {
     struct pin pin;
-    char *directory = place_dir(line);
+    char *directory = place_agent(line);
     int status = trust_load_pin(directory, &pin);
     free(directory);
     if (status == COMMAND_DONE)

@@ -86,7 +86,7 @@ static int tell_of_job(void *context, const struct job_view *view)
     const struct definition *definition = &view->signed_.definition;
     bool is_in = labels_cover(moving->after, &definition->where);
     if (is_in != labels_cover(&moving->node->labels, &definition->where) &&
-        (!definition->node[0] || strcmp(definition->node, moving->node->name) == 0))
+        definition_allows_name(definition, moving->node->name))
         print_notice("%s may %s", name_short_job(view->job), is_in ? "run there now" : "no longer run there");
     return COMMAND_DONE;
 }

@@ -145,7 +145,7 @@ static int remove_folder(int parent, const char *name, int depth)
 // Only what an agent has made, so that a wrong --dir costs nothing else.
 static int erase(const char *directory)
 {
-    static const char *const PARTS[] = {"net", "runner", "control", "lock"};
+    static const char *const PARTS[] = {"net", "runner", "control", "pin", "lock"};
     int descriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), error = descriptor < 0 ? -errno : 0;
     for (size_t i = 0; i < COUNT_OF(PARTS) && !error; i++) {
         error = remove_entry(descriptor, PARTS[i], 0);

@@ -42,6 +42,9 @@ static int call(struct restart *restart)
         client_connect(restart->client.directory, SUCCESSION_SOCKET, SOCK_SEQPACKET, &restart->socket);
     if (error == -ENOENT || error == -ECONNREFUSED)
         return print_failure("the agent is of a version that cannot hand its jobs over; " BY_HAND);
+    if (error == -EACCES)
+        return print_failure(
+            "the agent belongs to somebody else; run it as the user whose agent it is, or as root");
     if (error)
         return print_failure("%s/%s: %s", restart->client.directory, SUCCESSION_SOCKET, strerror(-error));
     if (!hear(restart->socket, SUCCESSION_OFFER_COUNT, &restart->offer))

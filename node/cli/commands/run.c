@@ -392,8 +392,8 @@ static bool has_ended(const struct control_run *row, const struct job_view *view
     bool rolls = view->row && view->signed_.definition.parts.kind == PARTS_ROLLING;
     if (row->part_count)
         return row->ended_ms && !(rolls && row->status == LEDGER_FAILED);
-    return row->ended_ms &&
-           !(view->row && retry_is_wanted(&view->signed_.definition, row->attempt, row->status));
+    return row->ended_ms && !(view->row && retry_is_wanted(&view->signed_.definition, row->attempt,
+                                                           row->status, row->ended_ms));
 }
 
 // What a person may cancel: a job, or what still runs of a deleted one.

@@ -10,6 +10,8 @@
 #include "node/cli/job/job_yaml.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/terminal.h"
+#include "node/cli/output/wrap.h"
 #include "node/io/clock.h"
 
 // ---- show ----
@@ -40,18 +42,34 @@ static struct print_text time_of(const struct shown *shown, int64_t at_ms)
     return local_time_short(shown->zone.zone, at_ms, shown->now_ms);
 }
 
+// Only what is too long is touched: blanks and tabs mean something in a command.
+static void print_fitting(struct bytes line)
+{
+    char *text = print_new("%.*s", (int)line.size - 1, (const char *)line.data);
+    size_t indent = strspn(text, " ");
+    if (terminal_width(text) > terminal_columns(stdout))
+        wrap_line(print_format("%*s", (int)indent, "").text, text + indent, indent + 4);
+    else
+        print_lines(line);
+    free(text);
+}
+
 static void print_definition(const struct definition *definition, const char *name)
 {
     struct buffer yaml = {0};
     job_yaml_print_brief(definition, name, &yaml);
-    print_lines(buffer_view(&yaml));
+    for (size_t at = 0, size; at < yaml.size; at += size) {
+        const uint8_t *end = memchr(yaml.data + at, '\n', yaml.size - at);
+        size = (size_t)(end - yaml.data) + 1 - at;
+        print_fitting(bytes_of(yaml.data + at, size));
+    }
     buffer_deinit(&yaml);
 }
 
 static void print_signature(const struct shown *shown)
 {
     const struct trust_definition *definition = &shown->view->signed_;
-    print_line("signed    by %s, %s (life %llu, version %llu)%s%s", definition->signer,
+    wrap_field("signed    ", "by %s, %s (life %llu, version %llu)%s%s", definition->signer,
                time_of(shown, stamp_wall_ms(definition->definition.stamp)).text,
                (unsigned long long)definition->definition.life,
                (unsigned long long)definition->definition.version,
@@ -61,7 +79,7 @@ static void print_signature(const struct shown *shown)
 
 static void print_pause(const struct shown *shown, const char *by, const struct pause *pause)
 {
-    print_line("paused    by %s, %s%s%s%s%s", by, time_of(shown, stamp_wall_ms(pause->stamp)).text,
+    wrap_field("paused    ", "by %s, %s%s%s%s%s", by, time_of(shown, stamp_wall_ms(pause->stamp)).text,
                pause->until_ms ? " until " : "", pause->until_ms ? time_of(shown, pause->until_ms).text : "",
                pause->note ? ": " : "", pause->note ? pause->note : "");
 }
@@ -94,7 +112,8 @@ static int show_pauses(const struct shown *shown, json_t *list)
 
 static void print_conflict(const struct shown *shown, const struct trust_definition *other)
 {
-    print_line("conflict  %s wrote another version %llu (%s), which is not the one that runs:", other->signer,
+    wrap_field("conflict  ",
+               "%s wrote another version %llu (%s), which is not the one that runs:", other->signer,
                (unsigned long long)other->definition.version,
                time_of(shown, stamp_wall_ms(other->definition.stamp)).text);
     print_definition(&other->definition, name_short_job(shown->view->job));
@@ -137,8 +156,8 @@ static void print_owners(const struct control_job *row)
         size_t used = strlen(keepers);
         snprintf(keepers + used, sizeof keepers - used, "%s%s", i ? ", " : "", row->keepers[i]);
     }
-    print_line("owner     %s%s%s%s", row->owner[0] ? row->owner : "nobody", keepers[0] ? " (records at " : "",
-               keepers, keepers[0] ? ")" : "");
+    wrap_field("owner     ", "%s%s%s%s", row->owner[0] ? row->owner : "nobody",
+               keepers[0] ? " (records at " : "", keepers, keepers[0] ? ")" : "");
 }
 
 static int print_job(const struct shown *shown)
@@ -147,13 +166,13 @@ static int print_job(const struct shown *shown)
     print_definition(&shown->view->signed_.definition, name_short_job(shown->view->job));
     printf("\n");
     print_owners(row);
-    print_line("next      %s", describe_next(row, shown->zone.zone, shown->now_ms).text);
+    wrap_field("next      ", "%s", describe_next(row, shown->zone.zone, shown->now_ms).text);
     if (row->last_due_ms)
-        print_line("last      %s%s", describe_last(row, shown->zone.zone, shown->now_ms).text,
+        wrap_field("last      ", "%s%s", describe_last(row, shown->zone.zone, shown->now_ms).text,
                    row->running ? "; running now" : "");
     print_signature(shown);
     if (row->problem[0])
-        print_line("problem   %s", row->problem);
+        wrap_field("problem   ", "%s", row->problem);
     int status = show_pauses(shown, NULL);
     return status == COMMAND_DONE ? show_conflicts(shown, NULL) : status;
 }

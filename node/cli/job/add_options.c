@@ -29,7 +29,7 @@ static const struct named PLAIN[] = {
 static const struct named JOINED[] = {
     {"cron", "cron"},     {"daily", "daily"},       {"weekly", "weekly"}, {"when", "when"},
     {"at", "at"},         {"where", "where"},       {"env", "env"},       {"blackout", "blackout"},
-    {"member", "member"}, {"catch-up", "catch_up"}, {"demand", "demand"}};
+    {"member", "member"}, {"catch-up", "catch_up"}, {"demand", "demand"}, {"not-node", "not_node"}};
 
 // Options that are keys of one map, under the key of the first.
 struct group {
@@ -238,7 +238,7 @@ static int add_command(const struct command_line *line, bool is_needed, struct a
 int add_options_read(const struct command_line *line, const struct job_file_node *before, struct arena *arena,
                      struct job_file_node *map)
 {
-    static const char *const LISTS[] = {"cron", "daily", "weekly", "at", "blackout", "member"};
+    static const char *const LISTS[] = {"cron", "daily", "weekly", "at", "blackout", "member", "not-node"};
     arena->ceiling = SIZE_MAX; // the size of argv bounds it
     for (size_t i = 0; i < COUNT_OF(PLAIN); i++) {
         bool is_flag = strcmp(PLAIN[i].option, "boot") == 0;
@@ -257,7 +257,7 @@ int add_options_read(const struct command_line *line, const struct job_file_node
     }
     for (size_t i = 0; i < COUNT_OF(LISTS); i++)
         if (command_line_has(line, LISTS[i]))
-            job_file_set(arena, map, LISTS[i], list_of(line, LISTS[i], arena));
+            job_file_set(arena, map, add_options_key_of(LISTS[i]).key, list_of(line, LISTS[i], arena));
     for (size_t i = 0; i < COUNT_OF(GROUPS); i++)
         if (has_lead(line, before, GROUPS[i].key))
             add_group(line, &GROUPS[i], arena, map);

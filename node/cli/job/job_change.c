@@ -39,6 +39,13 @@ void job_change_begin(struct definition *definition, uint64_t life, uint64_t sta
     definition->edited_from = (struct hash){0};
     definition->schedule_version = 1;
     definition->since = stamp;
+    definition->retry_since = 0;
+}
+
+static bool tries_more(const struct definition *definition, const struct definition *before)
+{
+    return definition->retry_times > before->retry_times ||
+           (definition->on_lost == DEFINITION_ON_LOST_RERUN && before->on_lost != DEFINITION_ON_LOST_RERUN);
 }
 
 void job_change_follow(struct definition *definition, const struct job_change_base *base, uint64_t stamp)
@@ -54,4 +61,5 @@ void job_change_follow(struct definition *definition, const struct job_change_ba
     definition->settle_count = base->settle_count;
     definition->schedule_version = before->schedule_version + !is_same;
     definition->since = is_same ? before->since : stamp;
+    definition->retry_since = tries_more(definition, before) ? stamp : before->retry_since;
 }

@@ -233,6 +233,25 @@ static bool read_where(struct job_reading *reading, const struct job_file_node *
     return job_value_labels(&reading->value, node, &reading->definition->where);
 }
 
+static bool read_not_node(struct job_reading *reading, const struct job_file_node *node)
+{
+    struct definition *definition = reading->definition;
+    size_t count = definition->not_node_count;
+    char name[NAME_ROOM];
+    if (!job_value_name(&reading->value, node, name))
+        return false;
+    if (count == LIMIT_NOT_NODE_COUNT_MAX)
+        return job_reading_refuse(reading, node, "more than %d nodes; choose by a label, with `where`",
+                                  LIMIT_NOT_NODE_COUNT_MAX);
+    const char **all = arena_take(reading->value.arena, count + 1, sizeof *all);
+    if (count)
+        memcpy(all, definition->not_nodes, count * sizeof *all);
+    all[count] = arena_text(reading->value.arena, bytes_of_text(name));
+    definition->not_nodes = all;
+    definition->not_node_count++;
+    return true;
+}
+
 // {gpu: 1, cpu: 0.5, memory: 64M}
 static bool read_demand(struct job_reading *reading, const struct job_file_node *node)
 {
@@ -346,6 +365,7 @@ static const struct {
     {"stdin", .read = read_stdin, .is_own = true},
     {"when", .read = read_when},
     {"where", .read = read_where},
+    {"not_node", .read = read_not_node, .is_each = true},
     {"spread", .read = job_spread_read},
     {"rolling", .read = job_spread_read_rolling},
     {"demand", .read = read_demand},

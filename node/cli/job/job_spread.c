@@ -110,9 +110,24 @@ static const char *find_retry_fault(const struct definition *definition)
     return NULL;
 }
 
+static const char *find_name_fault(const struct definition *definition)
+{
+    bool has_choice = !definition->node[0] && definition->spread != DEFINITION_SPREAD_ALL &&
+                      definition->parts.kind != PARTS_ROLLING;
+    if (definition->node[0] && !definition_allows_name(definition, definition->node))
+        return "it is pinned by `node` to one that `not_node` rules out; leave one of them out";
+    if (definition->prefer[0] && !has_choice)
+        return "with `node`, `spread: all` or `rolling` there is no choice of a node; leave `prefer` out";
+    if (definition->prefer[0] && !definition_allows_name(definition, definition->prefer))
+        return "the node of `prefer` is one that `not_node` rules out; leave one of them out";
+    return NULL;
+}
+
 const char *job_spread_find_fault(const struct definition *definition)
 {
     enum parts_kind kind = definition->parts.kind;
+    if (find_name_fault(definition))
+        return find_name_fault(definition);
     if (kind && kind != PARTS_SHARDS && definition->node[0])
         return "it is to run on several nodes, and `node` names one node; choose them with `where`";
     if (kind && (due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE) ||

@@ -229,6 +229,15 @@ static void add_labels(struct buffer *out, const struct labels *labels)
     buffer_add_text(out, "\n");
 }
 
+static void add_not_nodes(struct buffer *out, const struct definition *definition)
+{
+    if (!definition->not_node_count)
+        return;
+    yaml_writer_key(out, "not_node");
+    yaml_writer_values(out, definition->not_nodes, definition->not_node_count);
+    buffer_add_text(out, "\n");
+}
+
 static void add_demand(struct buffer *out, const struct resources *demand)
 {
     size_t shown = 0;
@@ -340,6 +349,7 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
     add_pairs(out, definition);
     add_input(out, definition);
     add_labels(out, &definition->where);
+    add_not_nodes(out, definition);
     add_when(out, &definition->when);
     job_spread_print(out, definition);
     job_plain_print(out, definition, JOB_PLAIN_HOW);

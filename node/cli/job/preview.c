@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "crdt/stamp.h"
+#include "node/cli/output/wrap.h"
 #include "node/core/calendar/instant.h"
 #include "node/core/calendar/shorthand.h"
 #include "node/io/clock.h"
@@ -162,8 +163,9 @@ struct print_text preview_mark(const struct preview *preview, const struct zone 
 void preview_print(const struct preview *preview, const char *title, int64_t due_ms, int64_t now_ms)
 {
     struct print_text mark = preview_mark(preview, preview->zone.zone, due_ms, now_ms);
-    print_line("%s  %s  %s%s%s", title, local_time_long(preview->zone.zone, due_ms).text,
-               print_relative(due_ms, now_ms).text, mark.text[0] ? "  " : "", mark.text);
+    wrap_field(print_format("%s  ", title).text, "%s  %s%s%s",
+               local_time_long(preview->zone.zone, due_ms).text, print_relative(due_ms, now_ms).text,
+               mark.text[0] ? "  " : "", mark.text);
 }
 
 struct print_text preview_outside(const struct preview *preview, const struct zone *shown, int64_t last_ms)

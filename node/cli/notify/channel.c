@@ -94,11 +94,11 @@ static void set_command(const struct destination *destination, const char *to, s
     set_text(arena, map, "background", "keep"); // and may deliver after it has ended
 }
 
-// Only root and the owner of its directory may ask an agent.
+// The owner of its directory may ask an agent, whether or not that has guests.
 static const char *find_user(const struct command_line *line)
 {
     struct stat status;
-    char *directory = place_dir(line);
+    char *directory = place_agent(line);
     const struct passwd *owner = stat(directory, &status) == 0 ? getpwuid(status.st_uid) : NULL;
     free(directory);
     return owner ? owner->pw_name : place_login();

@@ -51,3 +51,10 @@ void wrap_format(const char *format, ...)
     FORMAT_TEXT(text, format);
     wrap_line("", text, 2);
 }
+
+void wrap_field(const char *title, const char *format, ...)
+{
+    char text[2048];
+    FORMAT_TEXT(text, format);
+    wrap_line(title, text, terminal_width(title));
+}

@@ -20,5 +20,7 @@ void wrap_print(const char *text, struct wrap wrap, FILE *out);
 void wrap_line(const char *head, const char *text, size_t indent);
 // printf of one such line.
 void wrap_format(const char *format, ...) PRINTF_LIKE(1, 2);
+// The same behind a title, below which nothing stands: "owner     ".
+void wrap_field(const char *title, const char *format, ...) PRINTF_LIKE(2, 3);
 
 #endif

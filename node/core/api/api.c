@@ -43,6 +43,7 @@ static const struct {
     [CONTROL_REJOIN] = {api_rejoin, NULL},
     [CONTROL_QUEUE] = {api_queue, api_queue_done},
     [CONTROL_BACKUP] = {api_backup, api_backup_done},
+    [CONTROL_LOOK] = {api_look, api_look_done},
 };
 
 void api_request(struct api *api, uint64_t client, const struct control_request *request)

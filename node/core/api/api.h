@@ -77,6 +77,13 @@ void api_job(struct api *api, uint64_t client, const struct control_request *req
 void api_job_done(struct api *api, struct answer *answer);
 void api_owner(struct api *api, uint64_t client, const struct control_request *request);
 
+// api_look.c
+void api_look(struct api *api, uint64_t client, const struct control_request *request);
+// What a node found is passed on. False: that was not the question.
+bool api_look_told(struct api *api, uint64_t query, const struct message_latest *found,
+                   const struct node_id *from);
+void api_look_done(struct api *api, struct answer *answer);
+
 // api_runs.c
 void api_runs(struct api *api, uint64_t client, const struct control_request *request);
 void api_runs_done(struct api *api, struct answer *answer);

@@ -14,6 +14,7 @@
 #include "node/core/self/self.h"
 
 #include <stdio.h>
+#include <string.h>
 
 enum {
     ANSWER_LIST_MAX = 64,      // conflicts or pauses shown of one job
@@ -90,12 +91,11 @@ static struct control_reply signed_of(const struct job *job, struct signed_recor
     return reply;
 }
 
-// Only its owner knows that it has paused itself, and was asked just now. NULL: it has not.
-static const char *own_pause(const struct api *api, const struct job *job)
+// As its owner knows it, who was asked just now. NULL: none.
+static const char *trouble_at_owner(const struct api *api, const struct job *job)
 {
     bool is_fresh = job->told_ms + ASK_PATIENCE_MS >= api->self->now_ms && job->tenure.role != TENURE_OWNER;
-    const char *trouble = is_fresh ? job->told_trouble : jobs_trouble(job);
-    return trouble && streak_is_told(trouble) ? trouble : NULL;
+    return is_fresh ? job->told_trouble : jobs_trouble(job);
 }
 
 static void reply_job(struct api *api, uint64_t client, const struct job *job, struct signed_records *room)
@@ -106,7 +106,11 @@ static void reply_job(struct api *api, uint64_t client, const struct job *job, s
     char blackout[BLACKOUT_TEXT_ROOM];
     owner_rank(api->jobs, job, NULL, 0, &rank);
     blackout_tell(job, api->self->wall_ms, blackout);
-    const char *pause = own_pause(api, job), *trouble = pause ? pause : jobs_complaint(api->jobs, job);
+    // Only its owner knows that it has paused itself, or is too old for it.
+    const char *told = trouble_at_owner(api, job), *pause = told && streak_is_told(told) ? told : NULL;
+    const char *trouble = pause ? pause : jobs_complaint(api->jobs, job);
+    if (!trouble && told && strncmp(told, JOBS_DENIED, strlen(JOBS_DENIED)) == 0)
+        trouble = told;
     struct control_reply reply = signed_of(job, room);
     struct control_job *out = &reply.is.job;
     out->paused |= pause != NULL;

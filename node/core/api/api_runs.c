@@ -366,7 +366,7 @@ static bool is_to_be_claimed(const struct api *api, const struct definition *def
                              const struct history_due *due)
 {
     const struct history_run *last = due->run_count ? &due->runs[due->run_count - 1] : NULL;
-    return definition && last && retry_is_wanted(definition, last->attempt, last->status) &&
+    return definition && last && retry_is_wanted(definition, last->attempt, last->status, last->ended_ms) &&
            llabs(api->self->wall_ms - last->ended_ms) < ANSWER_WAIT_CLAIM_MS;
 }
 

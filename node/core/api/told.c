@@ -102,7 +102,8 @@ bool told_received(struct api *api, const struct node_id *from, struct bytes bod
         for (size_t i = 0; i < told.live_count; i++)
             take_live(api, told.number, &told.live[i], told.live_started_ms[i]);
         for (size_t i = 0; i < told.latest_count; i++)
-            api_latest(api, told.number, &told.latest[i]);
+            if (!api_look_told(api, told.number, &told.latest[i], from))
+                api_latest(api, told.number, &told.latest[i]);
         for (size_t i = 0; i < told.away_count; i++)
             take_away(api, told.number, &told.away[i]);
         if ((told.done || is_queue) && (at = find_peer(api, told.number, from)) != SIZE_MAX)

@@ -156,7 +156,7 @@ static bool is_final(const struct causes *causes, const struct ends_item *item)
     const struct job *job = jobs_find(causes->jobs, item->occurrence.job);
     const struct definition *definition = job ? jobs_definition(causes->jobs, job) : NULL;
     return !item->attempt || item->end.status == LEDGER_OK || !definition || definition->parts.kind ||
-           !retry_is_wanted(definition, item->attempt, item->end.status);
+           !retry_is_wanted(definition, item->attempt, item->end.status, item->end.ended_ms);
 }
 
 // Who waits for it to end well is told that it did not; a pattern that fits many jobs waits for none of them.

@@ -85,7 +85,7 @@ static bool is_tried_again(const struct causes *causes, const struct job *job, c
 {
     return row->kind == EVENT_ROW_RESULT && !job->parts_kind &&
            retry_is_wanted(jobs_definition(causes->jobs, job), MAX_OF(row->is.result.attempt, 1U),
-                           row->is.result.status);
+                           row->is.result.status, row->is.result.ended_ms);
 }
 
 void health_note(struct causes *causes, const struct event_row *row)

@@ -2,6 +2,8 @@
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
+#include "crdt/table_job.h"
+#include "crdt/table_record.h"
 #include "gossip/gossip.h"
 #include "node/core/client/answer.h"
 #include "node/core/effect.h"
@@ -15,9 +17,12 @@
 #include "node/core/run/runs.h"
 #include "node/core/schedule/queue_view.h"
 #include "node/core/self/outbox.h"
+#include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
 #include "proto/control.h"
+#include "proto/definition.h"
+#include "proto/frame.h"
 #include "proto/message.h"
 
 #include <stdio.h>
@@ -150,6 +155,22 @@ size_t ask_queues(struct intake *intake, struct answer *answer, const struct nod
     return answer->local ? 0 : ask_all(intake, answer, &ask, nodes, count);
 }
 
+size_t ask_look(struct intake *intake, struct answer *answer, const struct job *job,
+                const struct node_id *nodes, size_t count)
+{
+    struct message_ask ask = {
+        .number = answer->query, .kind = MESSAGE_ASK_LATEST, .cause = job->definition_id};
+    const struct bytes definition = table_record_bytes(job->row->active);
+    struct buffer body = {0};
+    assert(count > 0); // else all would be asked
+    memcpy(ask.job, answer->job, sizeof ask.job);
+    message_list_encode(&definition, 1, &body);
+    for (size_t i = 0; i < count; i++) // gossip may be slower than the question
+        (void)links_send(intake->net, &nodes[i], MESSAGE_RECORDS, buffer_view(&body));
+    buffer_deinit(&body);
+    return ask_all(intake, answer, &ask, nodes, count);
+}
+
 // --- answering others ---
 
 static void tell(struct intake *intake, const struct ask_question *question, struct message_told *told)
@@ -161,6 +182,21 @@ static void tell(struct intake *intake, const struct ask_question *question, str
     buffer_deinit(&body);
 }
 
+enum { TROUBLE_ROOM = 256 };
+
+// What the asker cannot see for itself: it may run a later version.
+static const char *trouble_of(const struct intake *intake, const struct job *job, char room[TROUBLE_ROOM])
+{
+    const struct definition *definition = job->is_denied ? jobs_definition(intake->jobs, job) : NULL;
+    const char *need = definition ? definition_find_unmet_need(definition) : NULL;
+    if (!need)
+        return jobs_trouble(job);
+    snprintf(room, TROUBLE_ROOM,
+             JOBS_DENIED "it needs %.40s, and %.63s is too old; upgrade it, then `katydid restart`", need,
+             fleet_node_name(intake->fleet, &intake->self->id));
+    return room;
+}
+
 // From memory, as many as fit into each message.
 static void tell_latest(struct intake *intake, const struct node_id *to, const struct message_ask *ask)
 {
@@ -169,7 +205,8 @@ static void tell_latest(struct intake *intake, const struct node_id *to, const s
     const struct ask_question question = {.from = *to, .number = ask->number};
     for (size_t i = 0; i < intake->jobs->count; i++) {
         const struct job *job = intake->jobs->items[i];
-        const char *trouble = jobs_trouble(job);
+        char room[TROUBLE_ROOM];
+        const char *trouble = trouble_of(intake, job, room);
         bool is_news = trouble || (ask->failed ? jobs_went_wrong(&job->last) : job->last.due_ms != 0);
         if (job->tenure.role != TENURE_OWNER || !is_news || (ask->job[0] && strcmp(ask->job, job->name) != 0))
             continue;
@@ -184,6 +221,36 @@ static void tell_latest(struct intake *intake, const struct node_id *to, const s
     }
     told.done = true;
     tell(intake, &question, &told);
+}
+
+// Only the runner sees files and users, and it looks for nothing but what an operator signed. The question
+// travels in the frame, so nothing is kept of it here.
+static void tell_look(struct intake *intake, const struct node_id *to, const struct message_ask *ask)
+{
+    const struct job *job = jobs_find(intake->jobs, ask->job);
+    const struct frame frame = {.kind = FRAME_LOOK,
+                                .start = {.definition = ask->cause,
+                                          .cause = FRAME_ORDERED,
+                                          .attempt = 1,
+                                          .member.node = *to,
+                                          .generation = ask->number}};
+    if (!intake->self->is_ready || !job || !job->row || job->is_paused ||
+        !hash_equal(&job->definition_id, &ask->cause) ||
+        !jobs_runs_on(intake->jobs, job, &intake->self->id)) {
+        ask_looked(intake, &frame);
+        return;
+    }
+    runner_feed_record(intake->self, &job->definition_id);
+    outbox_frame(&intake->self->outbox, &frame);
+}
+
+void ask_looked(struct intake *intake, const struct frame *frame)
+{
+    const struct ask_question question = {.from = frame->start.member.node,
+                                          .number = frame->start.generation};
+    struct message_latest found = {.trouble = frame->reason};
+    tell(intake, &question,
+         &(struct message_told){.done = true, .latest = &found, .latest_count = frame->reason[0] != 0});
 }
 
 // As many as one message holds.
@@ -214,7 +281,9 @@ bool ask_received(struct intake *intake, const struct node_id *from, struct byte
     if (message_ask_decode(body, &ask) || (ask.kind > EFFECT_QUERY_CAUSE && ask.kind < MESSAGE_ASK_QUEUE))
         return false;
     if (ask.kind >= MESSAGE_ASK_QUEUE) {
-        (ask.kind == MESSAGE_ASK_QUEUE ? tell_queue : tell_latest)(intake, from, &ask);
+        (ask.kind == MESSAGE_ASK_QUEUE ? tell_queue
+         : hash_is_zero(&ask.cause)    ? tell_latest
+                                       : tell_look)(intake, from, &ask);
         return true;
     }
     struct ask_question *question =

@@ -13,7 +13,9 @@
 struct answer;
 struct effect_query;
 struct event_row;
+struct frame;
 struct intake;
+struct job;
 struct message_story;
 
 enum {
@@ -44,10 +46,14 @@ void ask_fleet(struct intake *intake, struct answer *answer, struct effect_query
 size_t ask_latest(struct intake *intake, struct answer *answer);
 // Asks for their queues: `nodes`, or all others where there are none. Returns how many will answer.
 size_t ask_queues(struct intake *intake, struct answer *answer, const struct node_id *nodes, size_t count);
+// Shows them the job's definition, and asks what would keep it from starting there. The same result.
+size_t ask_look(struct intake *intake, struct answer *answer, const struct job *job,
+                const struct node_id *nodes, size_t count);
 
 // A question of another node; false: malformed.
 bool ask_received(struct intake *intake, const struct node_id *from, struct bytes body);
 bool ask_is_busy(const struct intake *intake, const struct node_id *from); // with questions of that node
+void ask_looked(struct intake *intake, const struct frame *frame); // what the runner says to one: FRAME_LOOK
 // What this disk says to it. False: the query is somebody else's.
 bool ask_row(struct intake *intake, uint64_t query, const struct event_row *row);
 bool ask_rows_done(struct intake *intake, uint64_t query, bool failed);

@@ -239,7 +239,7 @@ static void follow_definition(struct intake *intake, struct job *job, struct tab
     job->can_pause_itself = definition->pause_after != 0;
     job->is_each = definition->spread == DEFINITION_SPREAD_ALL;
     job->parts_kind = (uint8_t)definition->parts.kind;
-    job->is_anywhere = !definition->where.count && !definition->node[0] && !definition->demand.count;
+    job->is_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count;
     if (is_new_schedule) {
         job->signed_since = definition->since;
         job->since = begins(intake, definition->since);

@@ -374,7 +374,13 @@ bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *n
     if (!labels_cover(&node->labels, &definition->where) ||
         jobs_find_lack(reach->fleet, definition, &node->id))
         return false;
-    return !definition->node[0] || (!node->has_lost_name && strcmp(definition->node, node->name) == 0);
+    return definition_allows_name(definition, node->name) && !(definition->node[0] && node->has_lost_name);
+}
+
+bool jobs_prefers(const struct jobs_reach *reach, const struct directory_node *node)
+{
+    const char *name = reach->definition ? reach->definition->prefer : "";
+    return name[0] && !node->has_lost_name && strcmp(name, node->name) == 0;
 }
 
 bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct node_id *id)

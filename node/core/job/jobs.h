@@ -88,7 +88,8 @@ struct jobs_early { // somebody took the job although it was not its turn (owner
     uint8_t count;
 };
 
-#define JOBS_WAITING "waiting" // so begins a problem that time will mend
+#define JOBS_WAITING "waiting"  // so begins a problem that time will mend
+#define JOBS_DENIED  "denied: " // and one for which its due times are denied
 
 enum {
     JOBS_ZONE_MS = 1000,   // reading a time zone takes less
@@ -125,7 +126,7 @@ struct job {          // small fields stand together, in eights of bytes
     bool is_each;            // every matching node sees to its own due times
     uint8_t parts_kind;      // enum parts_kind
     bool has_wholes;         // some of its due times may go on in parts (schedule/whole.h)
-    bool is_anywhere;        // it names no node, no labels and no demand
+    bool is_anywhere;        // it chooses no nodes and has no demand
     bool waits;              // some trigger of it waits for something to happen
     bool follows;            // some trigger of it comes after other jobs (cause/ends.h)
     bool is_hook;            // and one after everybody (cause/upstream.h)
@@ -235,6 +236,7 @@ const struct resources_item *jobs_find_lack(const struct fleet *fleet, const str
 bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct node_id *node);
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job);
 bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node);
+bool jobs_prefers(const struct jobs_reach *reach, const struct directory_node *node);
 // The time zone its due times hang on, as members tell of zones (proto/member.h); 0: none, or UTC.
 uint32_t jobs_zone_tag(const struct definition *definition);
 

@@ -59,8 +59,17 @@ bool owner_may_run(const struct job *job, const struct jobs_reach *reach, const 
 
 struct candidate {
     enum owner_class class;
+    bool is_preferred;
     struct rendezvous_place place;
 };
+
+// Without its place, which costs more to work out.
+static struct candidate candidate_of(const struct job *job, const struct jobs_reach *reach,
+                                     const struct owner_view_node *node)
+{
+    return (struct candidate){.class = class_of(job, reach, node),
+                              .is_preferred = jobs_prefers(reach, node->entry)};
+}
 
 struct first { // of all candidates that were added
     struct candidate items[OWNER_KEEPER_COUNT + 1];
@@ -71,6 +80,8 @@ static bool comes_before(const struct candidate *left, const struct candidate *r
 {
     if (left->class != right->class)
         return left->class < right->class;
+    if (left->is_preferred != right->is_preferred)
+        return left->is_preferred;
     return rendezvous_compare(&left->place, &right->place) < 0;
 }
 
@@ -93,7 +104,7 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
     struct first first = {0};
     for (size_t i = 0; i < view->count; i++) {
         const struct owner_view_node *node = &view->nodes[i];
-        struct candidate candidate = {.class = class_of(job, &reach, node)};
+        struct candidate candidate = candidate_of(job, &reach, node);
         bool is_beaten =
             first.count == OWNER_KEEPER_COUNT && candidate.class > first.items[first.count - 1].class;
         if (is_beaten || node_id_is_among(&node->rank.id, without, without_count))
@@ -116,11 +127,11 @@ bool owner_is_another(struct jobs *jobs, const struct job *job)
     const struct hash key = job_hash_of(job->name, job->life);
     struct candidate own = {.class = CLASS_KEEPER};
     if (view->own) {
-        own.class = class_of(job, &reach, view->own);
+        own = candidate_of(job, &reach, view->own);
         own.place = rendezvous_draw(&key, &view->own->rank);
     }
     for (size_t i = 0; i < view->count; i++) {
-        struct candidate other = {.class = class_of(job, &reach, &view->nodes[i])};
+        struct candidate other = candidate_of(job, &reach, &view->nodes[i]);
         jobs->self->effort.scores++;
         if (other.class > MIN_OF(own.class, CLASS_UNSURE))
             continue;
@@ -141,7 +152,8 @@ bool owner_may_keep(const struct jobs *jobs, const struct job *job, const struct
             continue;
         struct rendezvous_node rank = {.id = node->id, .weight = node->weight};
         memcpy(rank.salt, node->salt, sizeof rank.salt);
-        struct candidate candidate = {.place = rendezvous_draw(&key, &rank)};
+        struct candidate candidate = {.is_preferred = jobs_prefers(&reach, node),
+                                      .place = rendezvous_draw(&key, &rank)};
         candidate.place.id = &node->id; // which outlives this turn
         add_candidate(&first, &candidate);
     }

@@ -2,7 +2,8 @@
 //
 // Among the nodes that may run the job, rendezvous (consistent) hashing names the owner; anyone can compute
 // it from the same view. Being named is not enough: a node acts only after `take` (ownership/takeover.h). An
-// owner stays owner until somebody else has taken the job from it, so planned moves lose nothing.
+// owner stays owner until somebody else has taken the job from it, so planned moves lose nothing. The node
+// that a job prefers comes before all that are as fit as it is; back from being away it waits like any other.
 #ifndef NODE_CORE_JOB_OWNER_H
 #define NODE_CORE_JOB_OWNER_H
 

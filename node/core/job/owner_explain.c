@@ -107,6 +107,8 @@ static void explain_node(struct explaining *explaining, const struct directory_n
         resources_print(lack, true, amount);
         snprintf(text, sizeof text, "%s=%s", lack->name, amount);
         add(explaining, node->name, "has less than ", text);
+    } else if (!definition_allows_name(explaining->definition, node->name)) {
+        add(explaining, node->name, "is ruled out by not_node", "");
     } else if (!jobs_runs_on(jobs, explaining->job, &node->id)) {
         add(explaining, node->name, "is beyond the scope of its signer", "");
     } else if (!is_self && fleet_is_gone(jobs->fleet, &node->id)) {

@@ -52,6 +52,7 @@ struct candidate { // the lower is the better, in this order
     uint32_t failed_attempt; // the last that did there; 0: none
     bool is_full;
     uint32_t part_count;
+    bool is_second_choice; // the job does not prefer it
     bool is_other;
     struct rendezvous_place place;
 };
@@ -66,6 +67,7 @@ static bool is_better(const struct candidate *a, const struct candidate *b)
     ORDER(failed_attempt);
     ORDER(is_full);
     ORDER(part_count);
+    ORDER(is_second_choice);
     ORDER(is_other);
     return rendezvous_compare(&a->place, &b->place) < 0;
 }
@@ -73,6 +75,7 @@ static bool is_better(const struct candidate *a, const struct candidate *b)
 struct choice { // what is the same for all nodes
     struct jobs *jobs;
     const struct job *job;
+    const struct jobs_reach *reach;
     const struct placement_wish *wish;
     const struct known_due *due; // where it matters on which nodes it failed; else NULL
     bool can_travel;
@@ -99,10 +102,13 @@ static struct candidate weigh(const struct choice *choice, const struct owner_vi
     const struct fleet *fleet = choice->jobs->fleet;
     const struct node_id *id = &node->rank.id;
     bool is_self = node_id_equal(id, &choice->jobs->self->id);
+    bool is_preferred = jobs_prefers(choice->reach, node->entry);
+    bool is_worth_waiting = is_preferred && !choice->wish->is_relief;
     struct candidate candidate = {.is_doubtful = !is_self && (fleet_state_of(fleet, id) != FLEET_ALIVE ||
                                                               node_id_is_among(id, choice->wish->declined,
                                                                                choice->wish->declined_count)),
-                                  .is_full = !fleet_free_slots(fleet, id),
+                                  .is_full = !fleet_free_slots(fleet, id) && !is_worth_waiting,
+                                  .is_second_choice = !is_preferred,
                                   .is_other = !is_self && node_id_is_zero(&choice->wish->key->target),
                                   .place = rendezvous_draw(&choice->key, &node->rank)};
     for (size_t i = 0; i < choice->taken_count; i++)
@@ -149,11 +155,15 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
     const struct definition *definition = jobs_definition(jobs, job);
     struct choice choice = {.jobs = jobs,
                             .job = job,
+                            .reach = &reach,
                             .wish = wish,
                             .key = key_of(job, wish->key),
                             .due = definition->retry_on ? known_find(&job->known, wish->key) : NULL,
                             .can_travel = can_travel(definition, wish->key)};
     struct candidate best = {0};
+    if (wish->is_relief && view->own && jobs_prefers(&reach, view->own->entry) &&
+        !jobs_is_part(job, &wish->key->target))
+        return false;
     if (parts_place_of(&wish->key->target).number)
         find_parts(&choice);
     for (size_t i = 0; i < view->count; i++) {

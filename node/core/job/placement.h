@@ -2,8 +2,9 @@
 //
 // Of the nodes that may run the job, and that an order or a rolling part names if it does, the best is: one
 // that is not suspected; under `retry_on: other` one where it has not failed; one that has a slot free; the
-// one with the fewest other parts of the same due time; the owner itself, unless it is a part; the first by
-// rendezvous hashing. Under `spread: N` a node has at most one part.
+// one with the fewest other parts of the same due time; the one that the job prefers; the owner itself,
+// unless it is a part; the first by rendezvous hashing. Under `spread: N` a node has at most one part. The
+// preferred node is waited for: it never counts as full, and of what waits there only parts go elsewhere.
 #ifndef NODE_CORE_JOB_PLACEMENT_H
 #define NODE_CORE_JOB_PLACEMENT_H
 

@@ -1,5 +1,6 @@
 #include "node/core/ledger/retry.h"
 
+#include "crdt/stamp.h"
 #include "node/core/ledger/known.h"
 #include "node/core/ledger/occurrence.h"
 #include "proto/definition.h"
@@ -15,8 +16,11 @@ uint32_t retry_attempts_max(const struct definition *definition)
     return 1 + definition->retry_times + RETRY_RERUN_COUNT_MAX;
 }
 
-bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum ledger_status status)
+bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum ledger_status status,
+                     int64_t ended_ms)
 {
+    if (definition->retry_since && ended_ms < stamp_wall_ms(definition->retry_since))
+        return false;
     if (status == LEDGER_LOST)
         return definition->on_lost == DEFINITION_ON_LOST_RERUN && attempt < retry_attempts_max(definition);
     // What one machine's runner denies a channel, another's may allow; and news has to get out.
@@ -145,7 +149,8 @@ bool retry_find(const struct definition *definition, const struct known_due *due
         return find_unexplained(definition, due, ret);
     const struct known_attempt *open = known_open_above(due, ended->number);
     bool is_whole = definition->parts.kind && node_id_is_zero(&due->key.target); // its parts are tried again
-    bool is_wanted = !is_whole && retry_is_wanted(definition, ended->number, ended->status);
+    int64_t ended_ms = open ? INT64_MAX : ended->ended_ms; // what is claimed was wanted then
+    bool is_wanted = !is_whole && retry_is_wanted(definition, ended->number, ended->status, ended_ms);
     if (!is_wanted && !(open && definition->parts.kind == PARTS_ROLLING))
         return false;
     int64_t wait_ms = is_wanted ? retry_wait_ms(definition, &due->key, ended->number, ended->status) : 0;

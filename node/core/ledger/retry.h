@@ -26,8 +26,9 @@ struct retry {
 
 // Attempts of one due time, those after a loss among them.
 uint32_t retry_attempts_max(const struct definition *definition);
-// Does an attempt that ended like this get another one?
-bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum ledger_status status);
+// Does an attempt that ended like this, at this wall time, get another one?
+bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum ledger_status status,
+                     int64_t ended_ms);
 // The backoff: what waits between the end of this attempt and the start of the next, a day at most. It grows
 // with each attempt as the definition says; what was lost is run again at once.
 int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, enum ledger_status status);

@@ -92,7 +92,6 @@ static void explain_pause(const struct schedule *schedule, const struct job *job
 
 static void judge(const struct schedule *schedule, const struct job *job, struct standing *ret)
 {
-    static const char denied[] = "denied: ";
     *ret = (struct standing){0};
     int64_t failed_ms = self_pause_ms(schedule, job);
     if (job->is_paused) {
@@ -100,7 +99,7 @@ static void judge(const struct schedule *schedule, const struct job *job, struct
         explain_pause(schedule, job, ret);
     } else if (job->is_denied) {
         ret->status = LEDGER_DENIED;
-        snprintf(ret->reason, sizeof ret->reason, "%s", job->problem + strlen(denied));
+        snprintf(ret->reason, sizeof ret->reason, "%s", job->problem + strlen(JOBS_DENIED));
     } else if (failed_ms) {
         ret->status = LEDGER_SKIPPED;
         streak_tell(jobs_definition(schedule->jobs, job), failed_ms, ret->reason);

@@ -19,6 +19,7 @@
 #include "node/io/runner/exec/descendants.h"
 #include "node/io/runner/exec/spawn.h"
 #include "node/io/runner/runner_state.h"
+#include "node/io/runner/trust/pin.h"
 #include "node/io/store/ballast.h"
 
 // --- starting ----------------------------------------------------------------
@@ -92,6 +93,23 @@ static int open_state(struct runner *runner)
     return 0;
 }
 
+// Their commands check what the agent says as anybody's do, so they get a copy of the pin. 0 or -errno.
+static int let_guests_in(const struct runner *runner)
+{
+    const struct agent_dir *dir = &runner->dir;
+    struct pin pin;
+    if (!runner->options->has_guests) {
+        unlinkat(dir->directory, "pin", 0);
+        return 0;
+    }
+    int r = pin_load(dir->runner, &pin);
+    if (r == 0)
+        r = pin_save(dir->directory, &pin);
+    if (r == 0)
+        r = agent_dir_share(dir, "pin", runner->options->guests, 0640);
+    return r == 0 ? agent_dir_share(dir, "control", runner->options->guests, 0660) : r;
+}
+
 static int open_doors(struct runner *runner, bool is_heir)
 {
     if (!is_heir) {
@@ -100,6 +118,11 @@ static int open_doors(struct runner *runner, bool is_heir)
     }
     if (runner->control < 0)
         return fail("DIR/control", strerror(-runner->control));
+    int r = is_heir ? 0 : let_guests_in(runner);
+    if (r == -EPERM)
+        return fail("--group", "whoever runs the agent has to be root, or in that group");
+    if (r != 0) // the schedule must not hang on this, with a full disk
+        notice_say(EFFECT_WARNING, "the group cannot be let in: %s", strerror(-r));
     succession_open(runner);
     return 0;
 }
@@ -339,6 +362,7 @@ static void tick(struct runner *runner)
         cgroup_tidy(&runner->processes.house.tree);
         watches_tick(runner, now_ms);
         trials_tick(&runner->trials, now_ms);
+        looks_tick(&runner->looks, now_ms);
         if (places_have_moved(runner->places))
             follow_places(runner);
     }

@@ -13,6 +13,8 @@
 #ifndef NODE_IO_RUNNER_RUNNER_H
 #define NODE_IO_RUNNER_RUNNER_H
 
+#include <sys/types.h>
+
 #include "node/io/runner/disk/places.h"
 #include "node/io/runner/when/sensors.h"
 
@@ -26,6 +28,8 @@ enum {
 struct runner_options {
     const char *directory;
     const char *policy_file; // of --policy; NULL: none
+    bool has_guests;         // the users of this group may connect (node/io/control_server.h):
+    gid_t guests;
     struct sensors_machine machine;
     const char *build;            // version, for HELLO
     const char *const *arguments; // passed on to the network process, unread

@@ -126,6 +126,12 @@ static void start(struct runner *runner, const struct frame *frame)
     try_start(runner, &frame->start);
 }
 
+static void look(struct runner *runner, const struct frame *frame)
+{
+    settle_feed(runner);
+    looks_ask(runner, &frame->start);
+}
+
 static void signal_run(struct runner *runner, const struct frame *frame)
 {
     struct processes_run *run = processes_find(&runner->processes, &frame->run);
@@ -196,6 +202,7 @@ static handler *const HANDLERS[FRAME_KIND_COUNT] = {
     [FRAME_RESUME] = resume,
     [FRAME_HEARTBEAT] = heartbeat,
     [FRAME_KEPT] = kept,
+    [FRAME_LOOK] = look,
 };
 
 uint64_t runner_check_gap(struct runner *runner)

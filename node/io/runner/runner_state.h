@@ -6,6 +6,7 @@
 #include "node/io/runner/authorize/check.h"
 #include "node/io/runner/exec/environment.h"
 #include "node/io/runner/exec/journal.h"
+#include "node/io/runner/looks.h"
 #include "node/io/runner/runner.h"
 #include "node/io/runner/sandbox/child.h"
 #include "node/io/runner/succession.h"
@@ -48,6 +49,7 @@ struct runner {
     struct watches watches;
     struct readings *readings; // owned; NULL: no job had a condition yet
     struct trials trials;
+    struct looks looks;
     struct account_cache accounts;
     struct policy policies[2];
     struct child child;

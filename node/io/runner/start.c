@@ -63,6 +63,8 @@ static void hand_over(struct runner *runner, const struct check *check, const st
                                     .account = &check->user,
                                     .directory = definition->directory,
                                     .standard_input = input_of(check)};
+    if (definition->shell)
+        request.subject = flaw_subject_of(definition, check->self->name);
     cage_init(&run->cage, &runner->processes.house, definition, check->user.user, &request.limits);
     run->starting = starters_add(runner->starters, &run->id, &request, pipes);
     free(argv);
@@ -146,7 +148,7 @@ void start_settle(struct runner *runner)
 {
     struct starters_done done;
     while (starters_take(runner->starters, &done)) {
-        if (trials_settle(&runner->trials, &done))
+        if (trials_settle(&runner->trials, &done) || looks_settle(runner, &done))
             continue;
         struct processes_run *run = processes_find(&runner->processes, &done.run);
         assert(run && run->starting);

@@ -181,6 +181,8 @@ static int judge_place(struct check *check)
         return check_deny(check, "this node's labels do not match the selector");
     if (definition->node[0] && strcmp(definition->node, check->self->name) != 0)
         return check_deny(check, "it is for node %s, this is %s", definition->node, check->self->name);
+    if (!definition_allows_name(definition, check->self->name))
+        return check_deny(check, "it is never to run on %s", check->self->name);
     return 0;
 }
 

@@ -2,7 +2,8 @@
 //
 //   DIR       0711  of whoever runs the agent
 //     lock    0600  flock held by the runner (init and join hold it too); contains its pid
-//     control 0600  the socket of the control API; the runner's
+//     control 0600  the socket of the control API; the runner's. With guests 0660, of their group
+//     pin     0640  only with guests: their copy of runner/pin
 //     runner/ 0700  pin authority node floors journal leaving left restart secrets/ ballast: the runner's
 //     alone net/    0700  katydid.db keys ballast: of the user the network process runs as
 //
@@ -50,6 +51,8 @@ void agent_dir_close(struct agent_dir *dir);
 // DIR/control listens before a network process does and while one is restarted, so a client waits instead of
 // failing; that process may not make such sockets. A descriptor or -errno.
 int agent_dir_listen(const struct agent_dir *dir, const char *name, int type) WARN_UNUSED;
+// Gives a group access to something that lies in DIR itself. 0 or -errno.
+int agent_dir_share(const struct agent_dir *dir, const char *name, gid_t group, mode_t mode) WARN_UNUSED;
 
 // A person who wants this node to leave its fleet notes it where the network process cannot write, in
 // runner/leaving; without that its word that the node has left counts for nothing. 0 or -errno.

@@ -185,6 +185,6 @@ const struct account *account_find(struct account_cache *cache, const char *name
         slot->asked_ms = now_ms ? now_ms : 1;
         take_answer(slot, ACCOUNT_PATIENCE_MS);
     }
-    cache->why = slot->question ? "user: the name service does not answer" : "user: unknown";
+    cache->why = slot->question ? "user: the name service does not answer" : ACCOUNT_UNKNOWN;
     return slot->is_known ? &slot->account : NULL;
 }

@@ -25,6 +25,8 @@ enum {
     ACCOUNT_PATIENCE_MS = 250,
 };
 
+#define ACCOUNT_UNKNOWN "user: unknown" // `why`, when there is surely none
+
 struct account {
     char name[NAME_ROOM];
     uid_t user;

@@ -312,6 +312,7 @@ void processes_started(struct processes *processes, struct processes_run *run,
 {
     run->starting = NULL;
     run->pid = run->frame.pid = done->pid;
+    run->flaw = done->flaw;
     add_pid(processes, run);
     if (run->is_frozen)
         freeze_now(processes, run, now_ms);
@@ -335,6 +336,17 @@ static bool is_success(const struct processes_run *run, int32_t exit_code)
     return exit_code >= 0 && number_list_has(&run->success_codes, (unsigned)exit_code);
 }
 
+// The shell says "not found" of a script that is there. Other codes than its own are those of what it did
+// run.
+static void explain_exit(const struct processes_run *run, struct frame *frame)
+{
+    struct reason reason;
+    bool is_of_shell = frame->exit_code == 2 || frame->exit_code == 126 || frame->exit_code == 127;
+    const char *flaw = is_of_shell ? run->flaw.text : "";
+    reason_set(&reason, "exit %d%s%s", (int)frame->exit_code, flaw[0] ? ": " : "", flaw);
+    memcpy(frame->reason, reason.text, sizeof frame->reason);
+}
+
 // What the end means. Once it was asked to stop, its exit code says nothing about its work any more.
 static void judge(const struct processes_run *run, int status, struct frame *frame)
 {
@@ -353,7 +365,7 @@ static void judge(const struct processes_run *run, int status, struct frame *fra
         snprintf(frame->reason, sizeof frame->reason, "signal %d (%s)", frame->signal,
                  strsignal(frame->signal));
     else if (frame->status == LEDGER_FAILED)
-        snprintf(frame->reason, sizeof frame->reason, "exit %d", (int)frame->exit_code);
+        explain_exit(run, frame);
 }
 
 static uint64_t milliseconds(struct timeval time)

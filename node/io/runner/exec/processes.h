@@ -67,6 +67,7 @@ struct processes_run {
     bool has_success_codes; // else 0 is the only one
     struct number_list success_codes;
     bool keeps_background; // background.h
+    struct reason flaw;    // of the script that its shell line begins with; "": none was seen
     // Of processes.c:
     bool is_frozen;        // or will be as soon as it has a process
     uint64_t frozen_at_ms; // monotonic

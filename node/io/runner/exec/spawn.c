@@ -38,6 +38,7 @@ enum stage {
     STAGE_DIRECTORY,
     STAGE_EXEC,
     STAGE_INTERPRETER, // the program is there; what it names to run it is not
+    STAGE_REHEARSED,
 };
 
 // What the child reads and where it says how far it came; lives on the parent's stack.
@@ -54,6 +55,7 @@ struct handover {
     bool has_failed;
     int error;
     char first_line[64]; // of a program whose interpreter is missing
+    struct flaw flaw;
 };
 
 // The child runs on a stack the sanitizers do not know.
@@ -243,6 +245,15 @@ IN_CHILD static void execute(struct handover *handover)
     errno = seen ? EACCES : ENOENT;
 }
 
+// False: that was all.
+IN_CHILD static bool look(struct handover *handover)
+{
+    const struct spawn_request *request = handover->request;
+    handover->stage = STAGE_EXEC;
+    flaw_find(&request->subject, request->path, &handover->flaw);
+    return !request->is_rehearsal || fail(handover, STAGE_REHEARSED);
+}
+
 IN_CHILD static int child_main(void *argument)
 {
     struct handover *handover = argument;
@@ -253,7 +264,7 @@ IN_CHILD static int child_main(void *argument)
         fail(handover, STAGE_SETUP);
     else if (tie(handover) && enter_cgroup(handover) && switch_user(handover) && part_files(handover) &&
              open_files(handover) && enter_directory(handover) && set_limits(handover) &&
-             set_own_limits(handover)) {
+             set_own_limits(handover) && look(handover)) {
         sigaction(SIGPIPE, &standard, NULL);
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);
@@ -286,7 +297,8 @@ static void explain_interpreter(const struct handover *handover, struct reason *
 static void explain(const struct handover *handover, struct reason *ret_reason)
 {
     const struct spawn_request *request = handover->request;
-    const char *command = request->argv[0], *error = strerror(handover->error);
+    const char *command = request->is_rehearsal ? request->subject.program : request->argv[0];
+    const char *error = strerror(handover->error);
     const char *directory = request->directory ? request->directory : request->account->home;
     if (!handover->has_failed) {
         if (handover->stage == STAGE_DIRECTORY)
@@ -296,6 +308,9 @@ static void explain(const struct handover *handover, struct reason *ret_reason)
         return;
     }
     switch (handover->stage) {
+    case STAGE_REHEARSED:
+        ret_reason->text[0] = '\0';
+        break;
     case STAGE_INTERPRETER:
         explain_interpreter(handover, ret_reason);
         break;
@@ -328,6 +343,16 @@ static void explain(const struct handover *handover, struct reason *ret_reason)
     default:
         reason_set(ret_reason, "start: %s", error);
     }
+}
+
+static void explain_flaw(const struct handover *handover, struct reason *ret_reason)
+{
+    const struct flaw_subject *subject = &handover->request->subject;
+    char text[FLAW_TEXT_ROOM] = "";
+    if (handover->request->is_rehearsal ? flaw_is_fatal(subject, &handover->flaw)
+                                        : flaw_is_of_script(&handover->flaw))
+        flaw_explain(subject, &handover->flaw, text);
+    reason_set(ret_reason, "%s", text);
 }
 
 // A file in memory, so that a large text cannot block us as a small pipe would.
@@ -391,6 +416,17 @@ bool spawn_open_pipes(struct spawn_pipes *ret_pipes)
     return true;
 }
 
+bool spawn_open_silence(struct spawn_pipes *ret_pipes)
+{
+    int output = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    int errors = output < 0 ? -1 : fcntl(output, F_DUPFD_CLOEXEC, 0);
+    if (errors >= 0)
+        *ret_pipes = (struct spawn_pipes){.output = {-1, output}, .errors = {-1, errors}};
+    else if (output >= 0)
+        close(output);
+    return errors >= 0;
+}
+
 void spawn_close_writers(const struct spawn_pipes *pipes)
 {
     close(pipes->output[1]);
@@ -398,7 +434,7 @@ void spawn_close_writers(const struct spawn_pipes *pipes)
 }
 
 bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *pipes, pid_t *ret_pid,
-                struct reason *ret_reason)
+                struct spawn_words *ret_words)
 {
     struct handover handover = {.request = request,
                                 .input = -1,
@@ -424,7 +460,8 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
         while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
             continue;
     }
-    explain(&handover, ret_reason);
+    explain(&handover, &ret_words->reason);
+    explain_flaw(&handover, &ret_words->flaw);
     return !handover.has_failed;
 }
 
@@ -432,19 +469,19 @@ bool spawn_start(const struct spawn_request *request, struct spawn_process *ret_
                  struct reason *ret_reason)
 {
     struct spawn_pipes pipes;
-    struct reason reason;
+    struct spawn_words words;
     pid_t pid = 0;
     if (!spawn_open_pipes(&pipes)) {
         reason_set(ret_reason, "start: %s", strerror(errno));
         return false;
     }
-    bool is_started = spawn_exec(request, &pipes, &pid, &reason);
+    bool is_started = spawn_exec(request, &pipes, &pid, &words);
     spawn_close_writers(&pipes);
     if (is_started) {
         *ret_process = (struct spawn_process){pid, pipes.output[0], pipes.errors[0]};
         return true;
     }
-    *ret_reason = reason;
+    *ret_reason = words.reason;
     close(pipes.output[0]);
     close(pipes.errors[0]);
     return false;

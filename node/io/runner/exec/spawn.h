@@ -18,6 +18,7 @@
 
 #include "node/io/runner/exec/account.h"
 #include "node/io/runner/exec/cgroup.h"
+#include "node/io/runner/exec/flaw.h"
 #include "node/io/runner/exec/lifeline.h"
 #include "proto/definition_options.h"
 #include "proto/reason.h"
@@ -41,6 +42,16 @@ struct spawn_request {
     const char *directory;         // NULL: the account's home; a relative one starts there
     struct bytes standard_input;   // no data: /dev/null
     struct spawn_limits limits;
+    struct flaw_subject subject; // the child looks at it last of all; zeroes: at nothing
+    bool is_rehearsal;           // and then ends: nothing is executed
+};
+
+struct spawn_words {
+    // A sentence part, "exec: not found: X", where nothing runs; "" of a rehearsal that came to its end. Else
+    // what the process waited for, should it have been killed before exec.
+    struct reason reason;
+    struct reason
+        flaw; // of the subject: what keeps it from starting, or why a shell may fail at it; "": none
 };
 
 struct spawn_pipes { // close-on-exec: read end, non-blocking, and write end
@@ -56,13 +67,14 @@ struct spawn_process {
 };
 
 bool spawn_open_pipes(struct spawn_pipes *ret_pipes) WARN_UNUSED; // false: errno says why
+bool spawn_open_silence(struct spawn_pipes *ret_pipes)
+    WARN_UNUSED; // the same, with write ends that nobody reads
 void spawn_close_writers(const struct spawn_pipes *pipes);
 
 // Starts the command with the write ends as its output. `ret_pid` is set as soon as there is a process, which
-// another thread may read, and kill it where it hangs. False: nothing runs, and `ret_reason` is a sentence
-// part: "exec: not found: X". True with a process that was killed before exec: it says what that waited for.
+// another thread may read, and kill it where it hangs. False: nothing runs.
 bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *pipes, pid_t *ret_pid,
-                struct reason *ret_reason) WARN_UNUSED;
+                struct spawn_words *ret_words) WARN_UNUSED;
 
 // Both, for who may wait. False: nothing is left open either.
 bool spawn_start(const struct spawn_request *request, struct spawn_process *ret_process,

@@ -74,7 +74,10 @@ static void take_out(struct starters_list *list, const struct starters_item *ite
 static void start_command(struct starters_item *item)
 {
     struct starters_done *done = &item->done;
-    done->is_started = spawn_exec(&item->request, &item->pipes, &item->pid, &done->reason);
+    struct spawn_words words;
+    done->is_started = spawn_exec(&item->request, &item->pipes, &item->pid, &words);
+    done->reason = words.reason;
+    done->flaw = words.flaw;
     done->pid = done->is_started ? item->pid : 0;
 }
 
@@ -271,7 +274,9 @@ static void copy_request(struct starters_item *item, const struct spawn_request 
         .path = arena_text(arena, bytes_of_text(request->path)),
         .account = &item->account,
         .directory = request->directory ? arena_text(arena, bytes_of_text(request->directory)) : NULL,
-        .limits = request->limits};
+        .limits = request->limits,
+        .subject = request->subject,
+        .is_rehearsal = request->is_rehearsal};
     if (request->limits.cpus)
         item->request.limits.cpus = arena_text(arena, bytes_of_text(request->limits.cpus));
     if (input.size) {

@@ -27,6 +27,7 @@ struct starters_done {
     bool is_started;
     pid_t pid;            // when it is
     struct reason reason; // when not: why; else what it waited for, should it have been killed before exec
+    struct reason flaw;   // as in struct spawn_words
 };
 
 struct starters; // lives as long as its threads

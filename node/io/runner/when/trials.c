@@ -1,7 +1,6 @@
 #include "node/io/runner/when/trials.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -118,16 +117,11 @@ void trials_begin(struct trials *trials, struct starters *starters, const struct
 {
     struct trials_item *item = APPEND(trials->items, trials->count, trials->capacity);
     *item = (struct trials_item){.id = *id, .until_ms = clock_now_ms() + TRIALS_LIMIT_MS};
-    int output = open("/dev/null", O_WRONLY | O_CLOEXEC);
-    int errors = output < 0 ? -1 : fcntl(output, F_DUPFD_CLOEXEC, 0);
-    if (errors >= 0) {
-        item->starting = starters_add(starters, id, request,
-                                      &(struct spawn_pipes){.output = {-1, output}, .errors = {-1, errors}});
-        return;
-    }
-    end_unstarted(item, strerror(errno));
-    if (output >= 0)
-        close(output);
+    struct spawn_pipes pipes;
+    if (spawn_open_silence(&pipes))
+        item->starting = starters_add(starters, id, request, &pipes);
+    else
+        end_unstarted(item, strerror(errno));
 }
 
 bool trials_settle(struct trials *trials, const struct starters_done *done)

@@ -1,0 +1,63 @@
+// api_look.c - what would keep a job from starting on the other nodes that it is meant for.
+#include "node/core/api/api.h"
+
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
+#include "node/core/client/answer.h"
+#include "node/core/intake/ask.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/self/self.h"
+#include "proto/message.h"
+
+enum { LOOK_NODE_COUNT_MAX = 8 }; // where there are more they are mostly alike
+
+// Those that are surely here: somebody waits for this, and it is no more than a hint.
+static size_t choose_nodes(const struct api *api, const struct job *job,
+                           struct node_id out[LOOK_NODE_COUNT_MAX])
+{
+    const struct jobs_reach reach = jobs_reach_of(api->jobs, job);
+    size_t count = 0;
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
+        if (node_id_equal(&node->id, &api->self->id) ||
+            fleet_state_of(api->fleet, &node->id) != FLEET_ALIVE || !jobs_reaches(&reach, node))
+            continue;
+        if (count < LOOK_NODE_COUNT_MAX)
+            out[count++] = node->id;
+        else if (jobs_prefers(&reach, node))
+            out[0] = node->id;
+    }
+    return count;
+}
+
+void api_look(struct api *api, uint64_t client, const struct control_request *request)
+{
+    const struct job *job = jobs_find(api->jobs, request->job);
+    struct node_id nodes[LOOK_NODE_COUNT_MAX];
+    size_t count = job && job->row ? choose_nodes(api, job, nodes) : 0;
+    struct answer *answer = answer_new(api->answers, client, request);
+    answer->query = ++api->self->last_query;
+    answer->deadline_ms = api->self->now_ms + ASK_PATIENCE_MS;
+    answer->waiting = count ? ask_look(api->intake, answer, job, nodes, count) : 0;
+    if (!answer->waiting)
+        api_look_done(api, answer);
+}
+
+bool api_look_told(struct api *api, uint64_t query, const struct message_latest *found,
+                   const struct node_id *from)
+{
+    const struct answer *answer = answer_find(api->answers, query);
+    if (!answer || answer->kind != CONTROL_LOOK)
+        return false;
+    struct control_reply reply = {
+        .kind = CONTROL_REPLY_STORY,
+        .is.story = {.node = fleet_node_name(api->fleet, from), .what = found->trouble, .job = answer->job}};
+    if (found->trouble[0] && !found->job[0]) // with a name it is an older build that tells how the job went
+        answer_reply(api->answers, answer->client, &reply);
+    return true;
+}
+
+void api_look_done(struct api *api, struct answer *answer)
+{
+    answer_finish_anyway(api->answers, answer);
+}

@@ -1,0 +1,188 @@
+#include "node/io/runner/exec/flaw.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/io/runner/exec/environment.h"
+#include "proto/definition.h"
+
+// A child runs on a stack the sanitizers do not know.
+#define IN_CHILD __attribute__((no_sanitize("address", "undefined")))
+
+static size_t first_path_size(const char *line)
+{
+    static const char PLAIN[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/._-+";
+    size_t size = strspn(line, PLAIN);
+    return line[0] == '/' && strchr(" \t\n;|&<>", line[size]) ? size : 0;
+}
+
+struct flaw_subject flaw_subject_of(const struct definition *definition, const char *node)
+{
+    struct flaw_subject subject = {.is_for_shell = definition->shell != NULL};
+    const char *text = definition->shell ? definition->shell : definition->argv[0];
+    size_t size = definition->shell ? first_path_size(text) : strlen(text);
+    if (size < sizeof subject.program)
+        memcpy(subject.program, text, size);
+    snprintf(subject.node, sizeof subject.node, "%s", node);
+    return subject;
+}
+
+const char *flaw_search_path(const struct definition *definition)
+{
+    for (size_t i = 0; i < definition->environment_count; i++)
+        if (strcmp(definition->environment[i].key, "PATH") == 0)
+            return definition->environment[i].value;
+    return ENVIRONMENT_PATH;
+}
+
+// ---- finding ----
+
+// What may not be looked at may be there.
+IN_CHILD static bool may_be_there(const char *path)
+{
+    return access(path, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
+}
+
+// As the runner looks for it. `path` is "" where nobody can tell.
+IN_CHILD static bool find_program(const char *name, const char *search_path, char path[FLAW_ROOM])
+{
+    size_t name_size = strlen(name) + 1;
+    bool is_hidden = false;
+    path[0] = '\0';
+    if (name[0] == '/')
+        return may_be_there(memcpy(path, name, name_size));
+    if (strchr(name, '/'))
+        return true;
+    for (const char *folder = search_path; *folder; folder += *folder == ':') {
+        size_t size = strcspn(folder, ":");
+        if (size && (folder[0] != '/' || size + 1 + name_size > FLAW_ROOM))
+            return true;
+        memcpy(path, folder, size);
+        path[size] = '/';
+        memcpy(path + size + 1, name, name_size);
+        if (size && access(path, F_OK) == 0)
+            return true;
+        is_hidden |= size && may_be_there(path);
+        path[0] = '\0';
+        folder += size;
+    }
+    return is_hidden;
+}
+
+// Returns what follows it.
+IN_CHILD static const char *take_word(const char *text, char word[FLAW_ROOM])
+{
+    text += strspn(text, " \t");
+    size_t size = strcspn(text, " \t");
+    memcpy(word, text, size);
+    word[size] = '\0';
+    return text + size;
+}
+
+// `line` is what follows #!.
+IN_CHILD static bool find_interpreter(const char *line, const char *search_path, char interpreter[FLAW_ROOM])
+{
+    char word[FLAW_ROOM];
+    take_word(take_word(line, interpreter), word);
+    const char *slash = strrchr(interpreter, '/');
+    if (slash && strcmp(slash, "/env") == 0 && word[0] && word[0] != '-' && !strchr(word, '='))
+        memcpy(interpreter, word, strlen(word) + 1);
+    return !interpreter[0] || find_program(interpreter, search_path, word);
+}
+
+IN_CHILD static enum flaw_kind judge_content(const char *search_path, struct flaw *flaw)
+{
+    char line[FLAW_ROOM];
+    int file = open(flaw->path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    ssize_t size = file < 0 ? -1 : read(file, line, sizeof line - 1);
+    if (file >= 0)
+        close(file);
+    if (size < 0)
+        return FLAW_NONE;
+    line[size] = '\0';
+    bool has_mark = strncmp(line, "#!", 2) == 0, is_text = strlen(line) == (size_t)size;
+    line[strcspn(line, "\n")] = '\0';
+    if (!has_mark && !is_text)
+        return FLAW_NONE;
+    if (strchr(line, '\r'))
+        return FLAW_WINDOWS;
+    if (!has_mark)
+        return FLAW_BARE;
+    return find_interpreter(line + 2, search_path, flaw->interpreter) ? FLAW_NONE : FLAW_INTERPRETER;
+}
+
+IN_CHILD static enum flaw_kind judge(const struct flaw_subject *subject, const char *search_path,
+                                     struct flaw *flaw)
+{
+    struct stat status;
+    if (!find_program(subject->program, search_path, flaw->path))
+        return FLAW_MISSING;
+    if (stat(flaw->path, &status) != 0)
+        return errno == EACCES && subject->is_as_user ? FLAW_FORBIDDEN : FLAW_NONE;
+    if (!S_ISREG(status.st_mode))
+        return FLAW_NO_PROGRAM;
+    if (!(status.st_mode & 0111))
+        return FLAW_MODE;
+    if (subject->is_as_user && access(flaw->path, X_OK) != 0)
+        return FLAW_FORBIDDEN;
+    return judge_content(search_path, flaw);
+}
+
+IN_CHILD void flaw_find(const struct flaw_subject *subject, const char *search_path, struct flaw *ret_flaw)
+{
+    ret_flaw->kind = subject->program[0] ? judge(subject, search_path, ret_flaw) : FLAW_NONE;
+}
+
+// ---- telling ----
+
+bool flaw_is_fatal(const struct flaw_subject *subject, const struct flaw *flaw)
+{
+    return flaw->kind != FLAW_NONE && !(flaw->kind == FLAW_BARE && subject->is_for_shell);
+}
+
+bool flaw_is_of_script(const struct flaw *flaw)
+{
+    return flaw->kind == FLAW_WINDOWS || flaw->kind == FLAW_INTERPRETER || flaw->kind == FLAW_BARE;
+}
+
+void flaw_explain(const struct flaw_subject *subject, const struct flaw *flaw, char out[FLAW_TEXT_ROOM])
+{
+    const size_t size = FLAW_TEXT_ROOM;
+    const char *path = flaw->path, *node = subject->node;
+    out[0] = '\0';
+    switch (flaw->kind) {
+    case FLAW_NONE:
+        break;
+    case FLAW_MISSING:
+        if (subject->program[0] == '/')
+            snprintf(out, size, "there is no %s on %s", subject->program, node);
+        else
+            snprintf(out, size, "there is no command %s on %s in the job's PATH; write its whole path",
+                     subject->program, node);
+        break;
+    case FLAW_FORBIDDEN:
+        snprintf(out, size, "the job's user may not run %s on %s", path, node);
+        break;
+    case FLAW_NO_PROGRAM:
+        snprintf(out, size, "%s is no program on %s", path, node);
+        break;
+    case FLAW_MODE:
+        snprintf(out, size, "%s is not executable on %s; chmod +x mends that", path, node);
+        break;
+    case FLAW_WINDOWS:
+        snprintf(out, size, "the lines of %s on %s end as on Windows (CRLF); sed -i 's/\\r$//' mends that",
+                 path, node);
+        break;
+    case FLAW_INTERPRETER:
+        snprintf(out, size, "%s is written for %s, which is not on %s", path, flaw->interpreter, node);
+        break;
+    case FLAW_BARE:
+        snprintf(out, size, "%s on %s has no first line like #!/bin/sh, so %s", path, node,
+                 subject->is_for_shell ? "sh reads it" : "it cannot start");
+        break;
+    }
+}

@@ -1,0 +1,85 @@
+#include "node/io/runner/looks.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "node/io/clock.h"
+#include "node/io/runner/runner_state.h"
+
+static void answer(struct runner *runner, const struct frame_start *question, const struct reason *found)
+{
+    struct frame frame = {.kind = FRAME_LOOK, .start = *question};
+    memcpy(frame.reason, found->text, sizeof frame.reason);
+    runner_send(runner, &frame, NULL);
+}
+
+static struct looks_item *find_place(struct looks *looks)
+{
+    for (size_t i = 0; looks->begun_count < LOOKS_PER_BEAT_MAX && i < LOOKS_COUNT_MAX; i++)
+        if (!looks->items[i].starting)
+            return &looks->items[i];
+    return NULL;
+}
+
+// False: there is no room for one.
+static bool rehearse(struct runner *runner, const struct check *check)
+{
+    struct looks_item *item = find_place(&runner->looks);
+    char *const nothing[] = {NULL};
+    struct spawn_request request = {.argv = nothing,
+                                    .environment = nothing,
+                                    .path = flaw_search_path(&check->definition),
+                                    .account = &check->user,
+                                    .directory = check->definition.directory,
+                                    .subject = flaw_subject_of(&check->definition, check->self->name),
+                                    .is_rehearsal = true};
+    struct spawn_pipes pipes;
+    if (!item || !spawn_open_silence(&pipes))
+        return false;
+    request.subject.is_as_user = true;
+    *item = (struct looks_item){.question = *check->start, .until_ms = clock_now_ms() + LOOKS_LIMIT_MS};
+    memcpy(item->node, request.subject.node, sizeof item->node);
+    clock_entropy(item->id.b, sizeof item->id.b);
+    item->starting = starters_add(runner->starters, &item->id, &request, &pipes);
+    runner->looks.begun_count++;
+    return true;
+}
+
+void looks_ask(struct runner *runner, const struct frame_start *question)
+{
+    struct check check;
+    struct reason found = {""};
+    const struct check_world world = runner_world(runner);
+    int outcome = check_standing(&check, &world, question);
+    if (outcome == CHECK_DENIED && check.self)
+        reason_set(&found, "%s will deny it: %s", check.self->name, check.reason.text);
+    else if (outcome == 0 && check.user_trouble && strcmp(check.user_trouble, ACCOUNT_UNKNOWN) == 0)
+        reason_set(&found, "there is no user %s on %s", check.user.name, check.self->name);
+    if (outcome != 0 || check.user_trouble || runner->is_stopping || !rehearse(runner, &check))
+        answer(runner, question, &found);
+    check_deinit(&check);
+}
+
+bool looks_settle(struct runner *runner, const struct starters_done *done)
+{
+    for (struct looks_item *item = runner->looks.items; item < runner->looks.items + LOOKS_COUNT_MAX;
+         item++) {
+        if (!item->starting || !run_id_equal(&item->id, &done->run))
+            continue;
+        struct reason found = done->flaw;
+        if (done->reason.text[0])
+            reason_set(&found, "on %s: %s", item->node, done->reason.text);
+        item->starting = NULL;
+        answer(runner, &item->question, &found);
+        return true;
+    }
+    return false;
+}
+
+void looks_tick(struct looks *looks, uint64_t now_ms)
+{
+    looks->begun_count = 0;
+    for (size_t i = 0; i < LOOKS_COUNT_MAX; i++)
+        if (looks->items[i].starting && now_ms >= looks->items[i].until_ms)
+            starters_give_up(looks->items[i].starting);
+}

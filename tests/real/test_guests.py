@@ -1,0 +1,65 @@
+# test_guests.py - a colleague without root at the agent of root: `agent --group`.
+import grp
+import os
+import shutil
+import subprocess
+import unittest
+
+import fleet
+import story
+
+NOBODY = 65534
+
+
+@unittest.skipUnless(os.geteuid() == 0, "only root can play a colleague")
+class Guests(story.Story):
+    def colleague(self, *arguments, status=fleet.DONE, groups=(NOBODY,), stdin=""):
+        answer = subprocess.run(
+            [f"/proc/self/fd/{self.program}", "--dir", self.one.directory, *arguments], pass_fds=[self.program],
+            user=NOBODY, group=NOBODY - 1, extra_groups=groups, input=stdin, capture_output=True, text=True, check=False,
+            env={**self.fleet.environment, "KATYDID_KEYS": self.fleet.path("anna/keys")}, timeout=120 * fleet.PATIENCE)
+        self.assertEqual(answer.returncode, status, f"{arguments}: {answer.stderr}")
+        return answer.stdout + answer.stderr
+
+    def setUp(self):
+        self.program = os.open(fleet.BINARY, os.O_PATH)  # its folder may be closed to others
+        self.addCleanup(os.close, self.program)
+        os.mkdir(self.fleet.path("anna"))
+        shutil.chown(self.fleet.path("anna"), NOBODY)
+        self.one = self.fleet.node("one")
+
+    def test_a_group_reads_and_does_what_its_keys_allow(self):
+        one, add = self.one, ("--every", "1w", "--user", "nobody", "--directory", "/", "--", "echo", "mine")
+        one.init()
+        self.assertIn("groupadd no-such", one.run("agent", "--group", "no-such", status=fleet.USAGE).stderr)
+        one.start("--group", grp.getgrgid(NOBODY).gr_name)
+        one.add("backup", "--every", "1w", "--", "true")
+        self.assertIn("--group", self.colleague("jobs", groups=(), status=fleet.NO_AGENT))
+        self.assertIn("backup", self.colleague("jobs"))
+        self.assertIn("key request", self.colleague("add", "lab/a", *add, status=fleet.FAILED))
+
+        request = self.colleague("key", "request", "anna").splitlines()[0]
+        one.run("key", "grant", "-", "--namespace", "lab", "--user", "nobody", stdin=request)
+        self.colleague("add", "lab/a", *add)
+        self.assertIn("mine", self.colleague("run", "lab/a", "--wait") + self.colleague("logs", "lab/a"))
+        self.colleague("rm", "backup", status=fleet.FAILED)
+
+        one.run("restart")
+        passphrase = self.fleet.path("anna/passphrase")
+        with open(passphrase, "w", encoding="utf-8") as file:
+            file.write("a long enough one\n")
+        for command in (("drain",), ("clock", "trust"), ("emit", "deploy", "--as-node"), ("rejoin", "127.0.0.1:1"),
+                        ("backup", self.fleet.path("anna/copy"), "--passphrase-file", passphrase)):
+            self.assertIn("in the name of this machine", self.colleague(*command, status=fleet.FAILED))
+        for command in ("leave", "restart"):
+            self.assertIn("run it as", self.colleague(command, status=fleet.FAILED))
+        self.assertIn("all is well", one.run("status").stdout)
+
+        one.stop()
+        one.start()
+        self.assertIn("--group", self.colleague("jobs", status=fleet.NO_AGENT))
+        self.assertFalse(os.path.exists(os.path.join(one.directory, "pin")))
+
+
+if __name__ == "__main__":
+    story.main()
