@@ -134,8 +134,18 @@ class Machines(story.Story):
         fleet.wait_until(lambda: two.ended("pinned", "ok"), 60, "it runs")
         two.kill()
         shutil.rmtree(two.directory)  # its disk died
+        ticks = self.fleet.path("ticks")
+        one.add("each", "--every", "1s", "--spread", "all", "--catch-up", "all:1h", "--shell", f"echo $KATYDID_NODE $KATYDID_DUE >> {ticks}")
+
+        def dues(name):
+            with open(ticks, "a+", encoding="ascii") as file:
+                file.seek(0)
+                return sorted(line.split()[1] for line in file if line.startswith(name))
+        before = fleet.wait_until(lambda: dues("one"), 60, "it is due on each node")
         two.run("join", "-", stdin=one.run("invite", "--replace", "two").stdout)
         two.start()
+        self.assertGreater(fleet.wait_until(lambda: dues("two"), 60, "and on the new one")[0], before[-1], "from when it joined")
+        one.run("rm", "each")
         trio.wait_for_run(two, "pinned")
         self.assertEqual(self.states(one), {"one": "alive", "two": "alive"})
         self.assertEqual(one.run("label", "two", "site-", "role=spare").stdout.split()[-1], "role=spare")

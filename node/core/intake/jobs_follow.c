@@ -1,6 +1,8 @@
 #include "node/core/intake/jobs_follow.h"
 
 #include "crdt/authority_log.h"
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
 #include "crdt/permission.h"
 #include "crdt/stamp.h"
 #include "crdt/table.h"
@@ -97,12 +99,22 @@ static uint64_t begins(const struct intake *intake, uint64_t signed_since)
     return is_sure && is_ahead(intake, signed_since) ? stamp_of_wall_ms(intake->self->wall_ms) : signed_since;
 }
 
+// Where each node has due times of its own, it has none from before it joined. That date is by the clock of
+// who let it in, so one that lies ahead counts for nothing.
+static int64_t own_begin_ms(const struct intake *intake, const struct job *job)
+{
+    const struct directory_node *self = directory_find(&intake->self->directory, &intake->self->id);
+    int64_t joined_ms = job->is_each && self ? directory_node_joined_ms(self) : 0;
+    return joined_ms > intake->self->wall_ms + CLOCK_AHEAD_MS ? 0 : MIN_OF(joined_ms, intake->self->wall_ms);
+}
+
 // New slots for a new schedule version: it yields only due times after its `since`. While the disk is read,
 // nobody can tell yet whether one that lies ahead is right: what is decided is what the disk says.
 static void slots_rebuild(const struct intake *intake, struct job *job, const struct definition *definition)
 {
     int64_t decided_ms =
         intake->self->is_ready || !is_ahead(intake, job->since) ? stamp_wall_ms(job->since) : 0;
+    decided_ms = MAX_OF(decided_ms, own_begin_ms(intake, job));
     jobs_free_slots(job);
     job->slot_count = definition->trigger_count;
     job->slots = base_alloc(job->slot_count, sizeof *job->slots);
