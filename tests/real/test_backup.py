@@ -108,6 +108,9 @@ class Backup(story.Story):
         self.assertIn("empty passphrase", self.nas.run("backup", self.file, "--passphrase-file", write(bad, b"\n"),
                                                        status=fleet.FAILED).stderr)
         self.assertEqual(read(self.file), whole)
+        self.assertIn("is no backup", self.nas.run("backup", write(bad, b"katydid: 1\n"), status=fleet.FAILED).stderr)
+        self.assertEqual(read(bad), b"katydid: 1\n")
+        self.nas.run("backup", self.file, "--no-key")
         self.assertIn("does not open it", refusal(self.file, "--passphrase-file", write(bad, b"wrong\n")))
         self.assertIn("not made by", refusal(write(bad, b"katydid: 1\njobs: {}\n")))
         self.assertIn("cut short", refusal(write(bad, whole[:-22])))

@@ -1,5 +1,7 @@
 #include "node/cli/agent/archive.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -19,7 +21,6 @@ enum {
     SEAL_SIZE = crypto_secretstream_xchacha20poly1305_ABYTES,
     LAST = crypto_secretstream_xchacha20poly1305_TAG_FINAL,
     ITEM_SIZE_MAX = 1 + LIMIT_CONTROL_FRAME_SIZE_MAX,
-    FILE_SIZE_MAX = 1024 * 1024 * 1024,
 };
 
 static void wipe(struct buffer *buffer)
@@ -96,15 +97,33 @@ void archive_end(struct archive_writer *writer)
 
 // ---- reading ----
 
+static bool begins_with(const struct buffer *file, const char *words)
+{
+    return file->size >= strlen(words) && memcmp(file->data, words, strlen(words)) == 0;
+}
+
+bool archive_may_replace(const char *path)
+{
+    struct buffer head = {0};
+    bool may = file_load(path, strlen(KIN), &head) == 0 && (!head.size || begins_with(&head, KIN));
+    buffer_deinit(&head);
+    return may;
+}
+
+// Of any size, for `backup` writes any; but only what begins like one.
 static int load(const char *path, struct buffer *out)
 {
-    int error = strcmp(path, "-") == 0 ? file_read(STDIN_FILENO, FILE_SIZE_MAX, out)
-                                       : file_load(path, FILE_SIZE_MAX, out);
+    int file = strcmp(path, "-") == 0 ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    int error = file < 0 ? -errno : file_read(file, strlen(MAGIC), out);
+    if (!error && begins_with(out, MAGIC))
+        error = file_read(file, SIZE_MAX - 1, out);
+    if (file >= 0)
+        close(file);
     if (error)
         return print_failure("%s: %s", path, strerror(-error));
-    if (out->size < strlen(MAGIC) || memcmp(out->data, KIN, strlen(KIN)) != 0)
+    if (out->size < strlen(MAGIC) || !begins_with(out, KIN))
         return print_failure("%s was not made by `katydid backup`; a job file is for `katydid apply`", path);
-    if (memcmp(out->data, MAGIC, strlen(MAGIC)) != 0)
+    if (!begins_with(out, MAGIC))
         return print_failure("%s was made by a later version of katydid; install that one", path);
     return COMMAND_DONE;
 }

@@ -34,6 +34,8 @@ int archive_begin(struct archive_writer *writer, FILE *file, const char *passphr
 void archive_add(struct archive_writer *writer, enum archive_kind kind, struct bytes item);
 void archive_end(struct archive_writer *writer); // without it the file is one that was cut short
 
+bool archive_may_replace(const char *path); // it is empty, or a backup of any version
+
 struct archive_item {
     enum archive_kind kind;
     struct bytes bytes;

@@ -236,12 +236,21 @@ static int write_all(struct backing *backing, FILE *file, const char *passphrase
     return COMMAND_DONE;
 }
 
+static int check_place(const char *path)
+{
+    struct stat there;
+    if (lstat(path, &there) != 0)
+        return COMMAND_DONE;
+    if (!S_ISREG(there.st_mode))
+        return print_failure("%s is no plain file; name one, or send the backup there with >", path);
+    if (!archive_may_replace(path))
+        return print_failure("%s is there and is no backup, so it is left as it is; name another file", path);
+    return COMMAND_DONE;
+}
+
 // The one of last night stays until this one is whole.
 static int write_file(struct backing *backing, const char *path, const char *passphrase)
 {
-    struct stat there;
-    if (lstat(path, &there) == 0 && !S_ISREG(there.st_mode))
-        return print_failure("%s is no plain file; name one, or send the backup there with >", path);
     char *fresh = print_new("%s.%ld", path, (long)getpid());
     FILE *file = fdopen(open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600), "w");
     int status = file ? write_all(backing, file, passphrase) : print_failure("%s: %s", path, strerror(errno));
@@ -297,6 +306,8 @@ int commands_backup(const struct command_line *line)
         return print_usage("say where it goes: katydid backup home.katydid");
     table_init(&backing.table);
     int status = session_open(line, &backing.session);
+    if (status == COMMAND_DONE && path)
+        status = check_place(path);
     if (status == COMMAND_DONE)
         status = archive_ask_passphrase(line, true, &passphrase);
     if (status == COMMAND_DONE)
