@@ -3,14 +3,17 @@ import email
 import email.policy
 import http.server
 import json
+import logging
 import os
 import pathlib
 import shutil
 import socket
+import ssl
 import subprocess
 import threading
 
 from aiosmtpd.controller import Controller
+from aiosmtpd.smtp import AuthResult
 
 import fleet
 import story
@@ -26,10 +29,12 @@ text=$(cat)
 
 class Web(http.server.ThreadingHTTPServer):
     """Keeps what it is sent; answers as `status` says."""
-    def __init__(self):
+    def __init__(self, tls=None):
         super().__init__(("127.0.0.1", 0), WebHandler)
         self.got, self.status = [], 200
-        self.url = f"http://127.0.0.1:{self.server_address[1]}"
+        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server_address[1]}"
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
         threading.Thread(target=self.serve_forever, args=(0.1,), daemon=True).start()
 
     def at(self, path):
@@ -55,12 +60,17 @@ class WebHandler(http.server.BaseHTTPRequestHandler):
 
 
 class Mail:
-    def __init__(self):
-        self.got = []
+    def __init__(self, **options):
+        self.got, self.logins = [], []
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.port = free.getsockname()[1]
-        self.server = Controller(self, hostname="127.0.0.1", port=self.port, server_hostname="mail", ready_timeout=60)
+        self.server = Controller(self, hostname="127.0.0.1", port=self.port, server_hostname="mail", ready_timeout=60,
+                                 authenticator=self.let_in, **options)
         self.server.start()
+
+    def let_in(self, _server, _session, _envelope, _mechanism, login):
+        self.logins.append(tuple(login))
+        return AuthResult(success=True)
 
     async def handle_DATA(self, _server, _session, envelope):
         self.got.append((envelope.rcpt_tos, email.message_from_bytes(envelope.content, policy=email.policy.strict)))
@@ -70,12 +80,16 @@ class Mail:
 class Channels(story.Story):
     def setUp(self):
         self.node = self.fleet.first_node("nas")
-        self.web = Web()
-        self.addCleanup(self.web.server_close)
-        self.addCleanup(self.web.shutdown)
+        self.web = self.web_server()
 
-    def mail_server(self):
-        mail = Mail()
+    def web_server(self, tls=None):
+        web = Web(tls)
+        self.addCleanup(web.server_close)
+        self.addCleanup(web.shutdown)
+        return web
+
+    def mail_server(self, **options):
+        mail = Mail(**options)
         self.addCleanup(mail.server.stop)
         return mail
 
@@ -182,6 +196,26 @@ class Channels(story.Story):
         os.symlink(shutil.which("msmtp"), self.fleet.path("sendmail"))
         self.assertEqual(self.send("mailto:me@example.org", PATH=self.fleet.folder).returncode, fleet.DONE)
         self.assertEqual([(to, message["Subject"]) for to, message in mail.got], [(["me@example.org"], "a test of hand")])
+
+    def test_under_tls_only_a_server_that_is_trusted_gets_letter_and_password(self):
+        key, certificate = self.fleet.path("tls.key"), self.fleet.path("tls.pem")
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=own", "-keyout", key,
+                        "-addext", "subjectAltName=IP:127.0.0.1", "-out", certificate], capture_output=True, check=True)
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(certificate, key)
+        logging.getLogger("mail.log").disabled = True  # it tells of each client that hangs up
+        web, starttls = self.web_server(tls), self.mail_server(tls_context=tls)
+        smtps = self.mail_server(ssl_context=tls, auth_require_tls=False)
+        login = "me@example.org:s#e?s@m:e%2F"
+        for to, server in ((f"{web.url}/topic", web), (f"smtps://{login}@127.0.0.1:{smtps.port}/me@example.org", smtps),
+                           (f"smtp://{login}@127.0.0.1:{starttls.port}/me@example.org", starttls)):
+            self.assertIn("certificate", self.send(to, CURL_CA_BUNDLE="/dev/null").stderr)
+            self.assertEqual(server.got, [])
+            self.assertIn("sent (", self.send(to, CURL_CA_BUNDLE=certificate).stdout)
+            self.assertEqual(len(server.got), 1)
+        self.assertEqual(smtps.logins + starttls.logins, [(b"me@example.org", b"s#e?s@m:e/")] * 2)
+        self.node.run("notify", "add", "mail", to, "--no-test")
+        self.assertIn(" smtp://***@127.0.0.1:", self.node.run("notify").stdout)
 
     def test_what_is_no_destination_is_refused_in_one_line(self):
         for to, hint in (("me@example.org", "mailto:"), ("mailto:-oQ@x", "one mail address"), ("exec:hook", "begins with /"),

@@ -14,11 +14,11 @@ static const char *behind(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
 }
 
-// Of a URL: the @ in front of its host; NULL: none.
+// Of a URL: the @ in front of its host; NULL: none. People write # and ? of a mail password as they are.
 static const char *find_login_end(const char *url)
 {
     const char *start = strstr(url, "://");
-    return start ? memrchr(start + 3, '@', strcspn(start + 3, "/?#")) : NULL;
+    return start ? memrchr(start + 3, '@', strcspn(start + 3, behind(url, "smtp") ? "/" : "/?#")) : NULL;
 }
 
 static const char *read_mailbox(const char *text, size_t size, char out[DESTINATION_MAILBOX_ROOM])
@@ -48,7 +48,8 @@ static const char *read_url(const char *text, struct destination *destination)
     return host && strcspn(host, "/?#") ? NULL : "a URL belongs there, like https://example.org/path";
 }
 
-// A login is mostly a mail address, and its @ would be taken for the one in front of the host.
+// A login is mostly a mail address, and its @ would be taken for the one in front of the host; # and ? for
+// the end of that.
 static bool set_server(struct destination *destination, const char *text, size_t size)
 {
     const char *login_end = find_login_end(text);
@@ -56,7 +57,7 @@ static bool set_server(struct destination *destination, const char *text, size_t
     for (const char *c = text; c < text + size; c++) {
         if (out + sizeof "%40" > destination->place + sizeof destination->place)
             return false;
-        out += *c == '@' && c != login_end ? sprintf(out, "%%40") : sprintf(out, "%c", *c);
+        out += sprintf(out, login_end && c < login_end && strchr("@#?", *c) ? "%%%02X" : "%c", *c);
     }
     destination->has_password = login_end != NULL;
     return true;
