@@ -1,5 +1,6 @@
 # test_restart.py - another program takes the agent's place, and what runs does not notice.
 import os
+import pathlib
 import shutil
 import signal
 import socket
@@ -93,18 +94,47 @@ class Restart(story.Story):
         self.assertTrue(processes.is_running(int(lines_of(doomed)[0])))
         self.one.kill_runner()  # waits for the end of all
 
-    def test_a_file_that_changed_just_before_still_starts_its_job(self):
-        folder = self.fleet.path("in")
+    def watchers(self):
+        return [pid for pid in processes.children_of(self.one.runner) if "watch-process" in processes.command_of(pid)
+                and any("inotify wd:" in note for note in processes.notes_on_open_files_of(pid))]
+
+    def test_files_are_watched_by_the_new_program_and_no_change_is_lost(self):
+        folder, seen = self.fleet.path("in"), self.fleet.path("seen")
         os.mkdir(folder)
-        self.one.add("ingest", "--file", folder, "--quiet-for", "1s", "--spread", "all", "--shell", "echo $KATYDID_FILE")
-        fleet.wait_until(lambda: any("inotify wd:" in note for pid in processes.children_of(self.one.runner)
-                                     if "watch-process" in processes.command_of(pid)
-                                     for note in processes.notes_on_open_files_of(pid)), 30, "it is watched")
-        with open(f"{folder}/a", "w", encoding="ascii"):
-            pass
-        self.one.run("restart")
-        self.ended("ingest")
-        self.assertEqual(self.one.run("logs", "ingest").stdout, f"{folder}/a\n")
+        for name in "stays", "gone":
+            pathlib.Path(folder, name).touch()
+        self.one.add("ingest", "--file", folder, "--quiet-for", "1s", "--spread", "all",
+                     "--shell", f"echo $KATYDID_FILE >> {seen}")
+        former, = fleet.wait_until(self.watchers, 30, "it is watched")
+        pathlib.Path(folder, "a").touch()
+        processes.send(former, signal.SIGSTOP)  # so that what follows is seen by its successor alone
+        other = self.copy_program()
+        self.restart_as(other)
+        pathlib.Path(folder, "b").touch()
+        os.unlink(f"{folder}/gone")
+        fleet.wait_until(lambda: len([pid for pid in processes.children_of(self.one.runner)
+                                      if "watch-process" in processes.command_of(pid)]) == 2, 30, "it has a successor")
+        processes.send(former, signal.SIGCONT)
+        fleet.wait_until(lambda: len(lines_of(seen)) >= 3, 30, "all changes are told")
+        self.assertEqual(sorted(lines_of(seen)), [f"{folder}/{name}" for name in ("a", "b", "gone")])
+        fleet.wait_until(lambda: [processes.executable_of(pid) for pid in self.watchers()] == [other], 30, "the former has ended")
+
+    def test_logs_are_followed_through_a_restart(self):
+        self.begin("talk", f"echo before; {self.until_gate}; echo after")
+        with subprocess.Popen(self.one.command("logs", "talk", "--follow"), stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, env=self.fleet.environment) as following:
+            self.addCleanup(following.kill)
+            first = following.stdout.readline()
+            self.one.run("restart")
+            self.open_gate()
+            self.assertEqual((first, following.stdout.read(), following.wait()), ("before\n", "after\n", fleet.DONE))
+
+    def test_a_channel_runs_the_agents_program_and_not_what_lies_where_that_was(self):
+        other = self.copy_program()
+        self.restart_as(other)
+        os.unlink(other)
+        os.symlink(shutil.which("false"), other)
+        self.assertIn("exit 0", self.one.run("notify", "add", "hook", f"exec:{shutil.which('true')}").stdout)
 
     def test_a_program_that_does_not_start_costs_nothing(self):
         mark = self.begin("slow", self.until_gate)

@@ -123,7 +123,7 @@ void client_send(struct client *client, const struct control_request *request)
     client->taken_size = 0;
     client->reply_count = 0;
     client->reconnect_count = 0;
-    client->is_ended = false;
+    client->is_ended = client->is_cut = false;
     client->end = (struct control_reply){.text = ""};
     write_request(client);
 }
@@ -168,7 +168,8 @@ static bool wait_for_bytes(struct client *client)
 // The agent went away. Before its first reply the request may be repeated: it changes nothing twice.
 static bool reconnect(struct client *client)
 {
-    if (client->reply_count)
+    client->is_cut = client->reply_count > 0;
+    if (client->is_cut)
         return end_here(client, "the agent went away in the middle of its answer; try again");
     if (client->reconnect_count++ >= RECONNECT_COUNT_MAX)
         return end_here(

@@ -31,6 +31,7 @@ struct client {
     size_t reply_count;
     unsigned reconnect_count; // since the request was sent
     bool is_ended;
+    bool is_cut; // by an agent that went away in the middle of its answer
     struct arena end_arena;
     struct control_reply end; // the last reply, once client_next has returned false
 };

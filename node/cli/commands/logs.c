@@ -24,8 +24,11 @@ struct shown {
     bool is_json, is_raw;
     struct tail tails[3]; // by stream
     uint64_t next_offset; // in the whole output: a jump means that the middle was left out
+    uint64_t note_offset; // behind that of the last note
     bool is_line_open;
     bool has_failed;
+    struct print_text run; // its id, once it has said something
+    bool is_asked_again;
 };
 
 // How many bytes at the end could begin a character that is cut off.
@@ -95,7 +98,6 @@ static void print_output(struct shown *shown, const struct control_log *log)
                                              print_size(log->offset - shown->next_offset).text);
         print_note(shown, bytes_of_text(gap.text));
     }
-    shown->next_offset = log->offset + log->data.size;
     if (shown->is_raw)
         write_out(shown, log->data);
     else
@@ -110,6 +112,39 @@ static void print_chunk(struct shown *shown, const struct control_log *log)
         print_note(shown, log->data);
     else
         print_output(shown, log);
+    if (log->stream)
+        shown->next_offset = log->offset + log->data.size;
+    else
+        shown->note_offset = log->offset + 1;
+}
+
+// Takes off what was shown before. False: that is all of it.
+static bool keep_new(const struct shown *shown, struct control_log *log)
+{
+    if (!shown->is_asked_again)
+        return true;
+    if (!log->stream)
+        return log->offset >= shown->note_offset;
+    size_t size = (size_t)MIN_OF(shown->next_offset - MIN_OF(log->offset, shown->next_offset),
+                                 (uint64_t)log->data.size);
+    log->offset += size;
+    log->data = bytes_of(log->data.data + size, log->data.size - size);
+    return log->data.size > 0;
+}
+
+// After a restart of the agent the same run is asked for again, from its beginning.
+static bool next_reply(struct client *client, struct shown *shown, struct control_reply *ret_reply)
+{
+    while (!client_next(client, CONTROL_REPLY_END, ret_reply)) {
+        if (!client->is_cut || !client->waits_for_ever || !shown->run.text[0])
+            return false;
+        shown->is_asked_again = true;
+        client_send(client,
+                    &(struct control_request){.kind = CONTROL_LOGS, .run = shown->run.text, .follow = true});
+    }
+    if (ret_reply->kind == CONTROL_REPLY_LOG)
+        shown->run = print_hex(&ret_reply->is.log.run, RUN_ID_SIZE);
+    return true;
 }
 
 // Of a whole nothing is shown: its parts are added.
@@ -123,9 +158,9 @@ static int follow(const struct command_line *line, struct client *client, const 
     client->waits_for_ever = request.follow;
     client_send(client, &request);
     bool has_output = false;
-    while (client_next(client, CONTROL_REPLY_END, &reply) && !shown.has_failed) {
+    while (next_reply(client, &shown, &reply) && !shown.has_failed) {
         has_output = true;
-        if (reply.kind == CONTROL_REPLY_LOG)
+        if (reply.kind == CONTROL_REPLY_LOG && keep_new(&shown, &reply.is.log))
             print_chunk(&shown, &reply.is.log);
         else if (reply.kind == CONTROL_REPLY_RUN && parts)
             part_rows_add(parts, &reply.is.run);

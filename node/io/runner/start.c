@@ -18,27 +18,17 @@ static struct bytes input_of(const struct check *check)
     return check->event && check->definition.event_input ? check->event->event.data : (struct bytes){0};
 }
 
-// A program that was replaced by an upgrade is found where it was.
-static void set_target(struct environment *environment, const char *name, const char *link)
-{
-    char path[PATH_MAX];
-    ssize_t size = readlink(link, path, sizeof path - 1);
-    if (size <= 0)
-        return;
-    path[size] = 0;
-    char *mark = strrchr(path, ' ');
-    if (mark && strcmp(mark, " (deleted)") == 0)
-        *mark = 0;
-    environment_set(environment, name, path);
-}
-
-// The command of a channel is this program, which asks this agent; each machine has both in its own place.
+// The command of a channel is this program, which asks this agent. Not by the path of its file: that may have
+// been in /tmp, and be anybody's by now. /proc knows best by which number it calls us.
 static void tell_places(const struct runner *runner, struct environment *environment)
 {
-    char directory[32];
-    snprintf(directory, sizeof directory, "/proc/self/fd/%d", runner->dir.directory);
-    set_target(environment, "KATYDID_PROGRAM", "/proc/self/exe");
-    set_target(environment, "KATYDID_DIR", directory);
+    char pid[16] = "", path[48], directory[PATH_MAX] = "";
+    (void)!readlink("/proc/self", pid, sizeof pid - 1);
+    snprintf(path, sizeof path, "/proc/%s/exe", pid);
+    environment_set(environment, "KATYDID_PROGRAM", path);
+    snprintf(path, sizeof path, "/proc/self/fd/%d", runner->dir.directory);
+    (void)!readlink(path, directory, sizeof directory - 1);
+    environment_set(environment, "KATYDID_DIR", directory);
 }
 
 static void hand_over(struct runner *runner, const struct check *check, const struct spawn_pipes *pipes,

@@ -23,6 +23,8 @@ static void cut_off(struct watches_item *item)
 {
     if (item->pid)
         kill(item->pid, SIGKILL);
+    if (item->former_pid)
+        kill(item->former_pid, SIGKILL);
     if (item->output >= 0)
         close(item->output); // which takes it out of the epoll set
     item->output = -1;
@@ -31,7 +33,7 @@ static void cut_off(struct watches_item *item)
 static void end(struct watches_item *item)
 {
     cut_off(item);
-    item->pid = 0;
+    item->pid = item->former_pid = 0;
 }
 
 void watches_deinit(struct watches *watches)
@@ -48,7 +50,7 @@ void watches_deinit(struct watches *watches)
 bool watches_has(const struct watches *watches, pid_t pid)
 {
     for (size_t i = 0; i < watches->count; i++)
-        if (watches->items[i].pid == pid)
+        if (watches->items[i].pid == pid || watches->items[i].former_pid == pid)
             return true;
     return false;
 }
@@ -57,6 +59,8 @@ void watches_ended(struct watches *watches, pid_t pid, uint64_t now_ms)
 {
     for (size_t i = 0; i < watches->count; i++) {
         struct watches_item *item = &watches->items[i];
+        if (item->former_pid == pid)
+            item->former_pid = 0;
         if (item->pid != pid)
             continue;
         item->pid = 0;
@@ -136,7 +140,17 @@ static void listen_to(const struct watches *watches, const struct watches_item *
 void watches_adopt(struct watches *watches, const struct watches_item *item)
 {
     *APPEND(watches->items, watches->count, watches->capacity) = *item;
+    watches->items[watches->count - 1].is_adopted = true;
     listen_to(watches, item);
+}
+
+// Its successor reads from its pipe now, which would so stay in the epoll set.
+static void retire(const struct watches *watches, struct watches_item *item)
+{
+    (void)epoll_ctl(watches->ready, EPOLL_CTL_DEL, item->output, NULL);
+    close(item->output);
+    kill(item->pid, WATCH_RETIRE_SIGNAL);
+    item->former_pid = item->pid;
 }
 
 void watches_offer(struct runner *runner, const struct hash *definition)
@@ -169,8 +183,12 @@ static void start(struct runner *runner, struct watches_item *item, const struct
     char *const environment[] = {NULL};
     char *argv[COUNT_OF(words)];
     memcpy(argv, words, sizeof argv); // exec only reads them
-    const struct spawn_request request = {
-        .argv = argv, .environment = environment, .path = "/", .account = &check->user, .directory = "/"};
+    const struct spawn_request request = {.argv = argv,
+                                          .environment = environment,
+                                          .path = "/",
+                                          .account = &check->user,
+                                          .directory = "/",
+                                          .input = item->pid ? item->output : 0};
     struct spawn_process process;
     struct reason reason;
     if (!spawn_start(&request, &process, &reason)) {
@@ -179,6 +197,9 @@ static void start(struct runner *runner, struct watches_item *item, const struct
         return;
     }
     close(process.errors);
+    if (item->pid)
+        retire(&runner->watches, item);
+    item->is_adopted = false;
     item->pid = process.pid;
     item->output = process.output;
     item->started_ms = now_ms;
@@ -201,7 +222,7 @@ static void follow(struct runner *runner, struct watches_item *item, uint64_t no
             set_trouble(runner, item, "cannot watch: %s: %.60s", check.user_trouble, check.user.name);
         else
             set_trouble(runner, item, "%s", "");
-    } else if (!item->pid && now_ms >= item->retry_ms)
+    } else if ((!item->pid || (item->is_adopted && item->output >= 0)) && now_ms >= item->retry_ms)
         start(runner, item, &check, now_ms);
     check_deinit(&check);
 }

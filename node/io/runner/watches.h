@@ -31,8 +31,10 @@ enum {
 struct watches_item { // one file trigger of one definition
     struct hash definition;
     uint16_t trigger;
-    pid_t pid;  // 0: none runs
-    int output; // read end; -1: none
+    pid_t pid;        // 0: none runs
+    int output;       // read end; -1: none
+    bool is_adopted;  // that process is of an earlier program
+    pid_t former_pid; // one such, while it hands over; 0: none
     uint64_t started_ms, retry_ms;
     unsigned deaths;
     bool is_told;                    // whether it can look
@@ -59,7 +61,8 @@ struct watches {
 
 void watches_init(struct watches *watches);
 void watches_deinit(struct watches *watches); // ends all of them
-// One that an earlier program of this process watched with, so that no change is missed (bequest.h).
+// One that an earlier program of this process watched with (bequest.h). It soon gets a successor,
+// and no change is missed (watch.h).
 void watches_adopt(struct watches *watches, const struct watches_item *item);
 // A definition was fed and accepted: watch for it if it has file triggers.
 void watches_offer(struct runner *runner, const struct hash *definition);

@@ -1,15 +1,20 @@
 #include "node/io/watch/watch.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/inotify.h>
+#include <sys/signalfd.h>
 #include <unistd.h>
 
 #include "node/io/clock.h"
+#include "node/io/file.h"
 #include "node/io/watch/batch.h"
 #include "proto/definition.h"
+#include "proto/wire.h"
 
 enum {
     EVENTS = IN_CREATE | IN_MODIFY | IN_ATTRIB | IN_CLOSE_WRITE | IN_DELETE | IN_MOVE | IN_DELETE_SELF |
@@ -20,7 +25,8 @@ struct watch {
     const char *path, *pattern; // pattern NULL: all names
     uint32_t wanted;
     uint64_t quiet_ms, throttle_ms;
-    int inotify; // -1: this machine has none to give; looks alone must do
+    int inotify;    // -1: this machine has none to give; looks alone must do
+    int retirement; // a signalfd
     dev_t device;
     ino_t inode; // what inotify watches
     struct snapshot seen;
@@ -103,15 +109,104 @@ static bool tell_state(struct watch *watch, uint64_t now_ms)
     return write(STDOUT_FILENO, &report, sizeof report) == (ssize_t)sizeof report;
 }
 
-// Waits for news, at most until something has to be done; true: the reader is gone.
+// --- from one watcher to the next ---
+
+static void lay_out_name(struct wire *wire, char name[NAME_MAX + 1])
+{
+    uint8_t size = wire->out ? (uint8_t)strlen(name) : 0;
+    WIRE_NUMBER(wire, size, 1);
+    wire_bytes(wire, name, size);
+    name[size] = 0;
+}
+
+static void lay_out_entry(struct wire *wire, struct snapshot_entry *entry)
+{
+    lay_out_name(wire, entry->name);
+    WIRE_NUMBER(wire, entry->device, 8);
+    WIRE_NUMBER(wire, entry->inode, 8);
+    WIRE_NUMBER(wire, entry->size, 8);
+    WIRE_NUMBER(wire, entry->changed.tv_sec, 8);
+    WIRE_NUMBER(wire, entry->changed.tv_nsec, 8);
+}
+
+// For both directions. Versions meet here, so more is only ever added at the end.
+static void lay_out(struct wire *wire, struct watch *watch)
+{
+    struct snapshot *seen = &watch->seen;
+    struct batch *pending = &watch->pending;
+    uint16_t seen_count = (uint16_t)seen->count, pending_count = (uint16_t)pending->count;
+    WIRE_NUMBER(wire, seen_count, 2);
+    WIRE_NUMBER(wire, pending_count, 2);
+    for (size_t i = 0; i < seen_count; i++)
+        lay_out_entry(wire,
+                      wire->out ? &seen->entries[i] : APPEND(seen->entries, seen->count, seen->capacity));
+    for (size_t i = 0; i < pending_count; i++) {
+        struct snapshot_change *change =
+            wire->out ? &pending->items[i] : APPEND(pending->items, pending->count, pending->capacity);
+        WIRE_NUMBER(wire, change->what, 1);
+        lay_out_name(wire, change->name);
+    }
+    WIRE_NUMBER(wire, pending->unnamed, 4);
+    WIRE_NUMBER(wire, watch->changed_ms, 8);
+    WIRE_NUMBER(wire, watch->told_ms, 8);
+}
+
+static void retire(struct watch *watch)
+{
+    struct buffer out = {0};
+    struct wire wire = wire_writing(&out);
+    buffer_add(&out, &(struct watch_report){.problem = -1}, sizeof(struct watch_report));
+    lay_out(&wire, watch);
+    fwrite(out.data, 1, out.size, stdout);
+    fflush(stdout);
+    buffer_deinit(&out);
+}
+
+// False: there was none before it, or that one died.
+static bool inherit(struct watch *watch)
+{
+    struct buffer input = {0};
+    struct watch_report report;
+    (void)fcntl(STDIN_FILENO, F_SETFL, 0); // the runner never waited for it
+    (void)file_read(STDIN_FILENO, SIZE_MAX - 1, &input);
+    struct wire wire = wire_reading(buffer_view(&input));
+    do
+        reader_copy(&wire.reader, &report, sizeof report);
+    while (!wire.reader.failed && report.problem >= 0 && write(STDOUT_FILENO, &report, sizeof report) > 0);
+    lay_out(&wire, watch);
+    buffer_deinit(&input);
+    if (wire.reader.failed) {
+        snapshot_deinit(&watch->seen);
+        batch_deinit(&watch->pending);
+    }
+    return !wire.reader.failed;
+}
+
+static int open_retirement(void)
+{
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, WATCH_RETIRE_SIGNAL);
+    sigprocmask(SIG_BLOCK, &set, NULL);
+    return signalfd(-1, &set, SFD_CLOEXEC);
+}
+
+// --- the process ---
+
+// Waits for news, at most until something has to be done; true: the reader is gone, or it has retired.
 static bool rest(struct watch *watch, uint64_t now_ms)
 {
     uint64_t wait_ms = WATCH_LOOK_MS;
     char news[4096];
-    struct pollfd ready[2] = {{.fd = STDOUT_FILENO}, {.fd = watch->inotify, .events = POLLIN}};
+    struct pollfd ready[3] = {{.fd = STDOUT_FILENO},
+                              {.fd = watch->inotify, .events = POLLIN},
+                              {.fd = watch->retirement, .events = POLLIN}};
     if (watch->pending.count)
         wait_ms = MIN_OF(wait_ms, ready_ms(watch) > now_ms ? ready_ms(watch) - now_ms : 0);
-    if (poll(ready, 2, (int)wait_ms) > 0 && ready[0].revents & (POLLERR | POLLHUP))
+    poll(ready, COUNT_OF(ready), (int)wait_ms);
+    if (ready[2].revents)
+        retire(watch);
+    if (ready[2].revents || ready[0].revents & (POLLERR | POLLHUP))
         return true;
     while (watch->inotify >= 0 && read(watch->inotify, news, sizeof news) > 0)
         ; // that something happened is all they say
@@ -125,11 +220,15 @@ int watch_main(const char *const arguments[WATCH_ARGUMENT_COUNT])
                           .wanted = (uint32_t)strtoull(arguments[2], NULL, 10),
                           .quiet_ms = strtoull(arguments[3], NULL, 10),
                           .throttle_ms = strtoull(arguments[4], NULL, 10),
-                          .inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC)};
+                          .inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC),
+                          .retirement = open_retirement()};
     signal(SIGPIPE, SIG_IGN);
     if (!watch.quiet_ms)
         watch.quiet_ms = WATCH_QUIET_MS_DEFAULT;
-    snapshot_take(watch.path, watch.pattern, &watch.seen);
+    if (inherit(&watch))
+        look(&watch, clock_now_ms());
+    else
+        snapshot_take(watch.path, watch.pattern, &watch.seen);
     follow(&watch, &watch.seen);
     while (tell_state(&watch, clock_now_ms()) && tell(&watch, clock_now_ms()) &&
            !rest(&watch, clock_now_ms()))

@@ -7,6 +7,9 @@
 // THROTTLE_MS of that it writes no other, but tells at the end of it what happened meanwhile. So what it says
 // is bounded, whatever happens there. Its first report says whether it can look, and another one does when
 // that has been otherwise for WATCH_STATE_MS. It ends when nobody reads any more, and dies with the runner.
+//
+// At WATCH_RETIRE_SIGNAL it writes a report whose problem is negative, then all it knows, and ends. A watcher
+// of another version has that pipe as its input: it passes on what was not read yet, and goes on from there.
 #ifndef NODE_IO_WATCH_WATCH_H
 #define NODE_IO_WATCH_WATCH_H
 
@@ -17,7 +20,8 @@ enum {
     WATCH_ARGUMENT_COUNT = 5,
 };
 
-#define WATCH_ARGUMENT "watch-process" // argv[1] of such a process
+#define WATCH_RETIRE_SIGNAL SIGUSR1
+#define WATCH_ARGUMENT      "watch-process" // argv[1] of such a process
 
 // Runs until its output is closed. Returns the exit status.
 int watch_main(const char *const arguments[WATCH_ARGUMENT_COUNT]);

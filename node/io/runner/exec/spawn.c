@@ -437,7 +437,7 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
                 struct spawn_words *ret_words)
 {
     struct handover handover = {.request = request,
-                                .input = -1,
+                                .input = request->input ? request->input : -1,
                                 .cgroup = -1,
                                 .home = account_start(request->account),
                                 .output = pipes->output[1],
@@ -453,7 +453,7 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
         fail(&handover, STAGE_SETUP);
     if (handover.cgroup >= 0)
         close(handover.cgroup);
-    if (handover.input >= 0)
+    if (handover.input >= 0 && !request->input)
         close(handover.input);
     if (handover.has_failed && pid > 0) {
         __atomic_store_n(ret_pid, 0, __ATOMIC_RELEASE); // its number is anybody's from here on

@@ -41,6 +41,7 @@ struct spawn_request {
     const struct account *account; // switched to when we are root; must be ourselves otherwise
     const char *directory;         // NULL: the account's home; a relative one starts there
     struct bytes standard_input;   // no data: /dev/null
+    int input;                     // borrowed: a descriptor in place of that; 0: none
     struct spawn_limits limits;
     struct flaw_subject subject; // the child looks at it last of all; zeroes: at nothing
     bool is_rehearsal;           // and then ends: nothing is executed
