@@ -1,4 +1,5 @@
 # booted.py - the service under real init systems, in machines that boot; tools/check-services runs it.
+import glob
 import json
 import os
 import re
@@ -66,6 +67,12 @@ class Machine:
     def wait(self, line):
         fleet.wait_until(lambda: self.holds(line), 90, f"{self.node}# {line}")
 
+    def fetch(self, line):
+        """With this machine's network, for apt."""
+        print(f"    {self.node}# {line}")
+        subprocess.run(["nsenter", "-t", str(self.init()), "--mount", "--pid", "sh", "-ec",
+                        f"export DEBIAN_FRONTEND=noninteractive; {line}"], check=True, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+
     def reboot(self):
         self.shell("reboot")
         self.boots.wait(120)
@@ -81,6 +88,12 @@ class Machine:
 
 def cgroup_mount():
     return next(path for path in ("/sys/fs/cgroup", "/sys/fs/cgroup/unified") if os.path.exists(f"{path}/cgroup.procs"))
+
+
+def printed(beginning):
+    """The line of the README."""
+    with open(f"{fleet.ROOT}/README.md", encoding="utf-8") as file:
+        return next(re.sub(" +# .*", "", line.strip()) for line in file if line.startswith(beginning))
 
 
 class Booted:
@@ -122,6 +135,7 @@ class Booted:
         nas.type("kill -9 $(cat /var/lib/katydid/lock)")
         nas.wait("katydid jobs")
         pi.type("katydid leave")
+        self.assertFalse(pi.holds("pgrep -f 'katydid.agen[t]|supervise-daemo[n]'"), "nothing is left to start it again")
         pi.reboot()
         self.assertFalse(pi.holds("pgrep -f 'katydid.agen[t]'"))
         pi.type("katydid join - --anew --service", stdin=nas.shell("katydid invite").stdout)
@@ -171,10 +185,8 @@ class Systemd(Booted, story.Story):
         nas.type("/opt/katydid init --service > /dev/null && useradd -m anna")
         nas.type("katydid add tick --every 10s --catch-up none --user anna -- id > /dev/null")
         self.begin_long_job(nas, "long")
-        subprocess.run(["nsenter", "-t", str(nas.init()), "--mount", "--pid", "sh", "-c",  # with this machine's network
-                        "sed -i s/bookworm/trixie/ /etc/apt/sources.list && apt-get update && DEBIAN_FRONTEND=noninteractive "
-                        "apt-get -y -o Dpkg::Options::=--force-unsafe-io --no-install-recommends dist-upgrade"],
-                       check=True, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+        nas.fetch("sed -i s/bookworm/trixie/ /etc/apt/sources.list; apt-get update; "
+                  "apt-get -y -o Dpkg::Options::=--force-unsafe-io --no-install-recommends dist-upgrade")
         nas.type("grep trixie /etc/os-release && systemctl --version | head -1 && systemctl reload katydid")
         self.end_long_job(nas, "long")
         rows = json.loads(nas.shell("katydid --json runs tick --limit 1000").stdout)["items"]
@@ -182,6 +194,53 @@ class Systemd(Booted, story.Story):
         self.assertEqual(set(history.outcomes(rows)) - {"open"}, {"ok"})
         nas.reboot()
         nas.wait("katydid run tick --wait")
+
+    def test_needrestart_leaves_running_jobs_alone(self):
+        nas = Machine(self, "nas")
+        nas.type("/opt/katydid init --service > /dev/null")
+        nas.fetch("apt-get install -y --no-install-recommends needrestart")
+        self.begin_long_job(nas, "long")
+        nas.type("echo newer >> /opt/katydid && install /opt/katydid /usr/local/bin/ && timeout 100 needrestart -l -r a 2>&1"
+                 " && cmp /opt/katydid /proc/$(cat /var/lib/katydid/lock)/exe")
+        self.end_long_job(nas, "long")
+
+    def test_the_package_from_its_installation_to_its_purge(self):
+        packages = glob.glob(os.environ.get("KATYDID_PACKAGES", f"{fleet.ROOT}/build/package/out") + "/katydid_*_amd64.deb")
+        if not packages:
+            self.skipTest("there is no package; tools/package makes it")
+        nas, pi = machines = Machine(self, "nas"), Machine(self, "pi")
+        for machine in machines:
+            os.makedirs(f"{machine.root}/build/package/out")
+            shutil.copy(max(packages), f"{machine.root}/build/package/out")
+        install = printed("apt-get install ./").replace("install", "install -y")
+        nas.fetch(install)
+        self.assertEqual(nas.type("systemctl is-enabled katydid; systemctl is-active katydid || true").split(), ["enabled", "inactive"])
+        nas.type(printed("katydid init --service"))
+        begun = time.monotonic()
+        pi.fetch(install)
+        pi.type("katydid join - --service", stdin=nas.shell("katydid invite").stdout)
+        nas.wait("katydid members | grep 'pi.*alive'")
+        self.report("from an empty machine to a member", time.monotonic() - begun, "s", "under 60")
+        self.assertEqual(nas.shell("katydid --json members").stdout.count('"confined": "full"'), 2)
+        self.assertEqual(nas.type("find /usr/local /etc/systemd -type f -name 'katydid*'"), "")
+
+        self.begin_long_job(nas, "long")
+        nas.type("dpkg-deb -R /build/package/out/*.deb /opt/next && echo newer >> /opt/next/usr/bin/katydid && "
+                 "sed -i '/^Version/s/$/.1/' /opt/next/DEBIAN/control && dpkg-deb -Znone -b /opt/next /opt/next.deb")
+        for package in "/opt/next.deb", "/build/package/out/*.deb":
+            self.assertIn("1 run goes on", nas.type(f"apt-get install -y --allow-downgrades {package} | grep restarted"))
+            nas.type("cmp /usr/bin/katydid /proc/$(cat /var/lib/katydid/lock)/exe")
+        self.end_long_job(nas, "long")
+        nas.type("katydid notify add hook exec:/bin/true")
+
+        pi.reboot()
+        nas.wait("katydid members | grep 'pi.*alive'")
+        self.begin_long_job(nas, "cut")
+        self.assertIn("stay in /var/lib/katydid", nas.type("apt-get purge -y katydid | grep katydid:"))
+        self.assertFalse(nas.holds("pgrep katydid || kill -0 $(cat /opt/cut.starts)"))
+        self.assertEqual(nas.type("find /etc /usr /var/lib/systemd -name '*katydid*' -o -name needrestart"), "")
+        nas.fetch(install)
+        nas.wait("katydid runs cut | grep 'agent was stopped'")
 
     def test_a_port_that_is_taken_is_said_and_waited_out(self):
         nas = Machine(self, "nas")
@@ -206,28 +265,24 @@ class Phone(http.server.BaseHTTPRequestHandler):
         self.end_headers()
 http.server.HTTPServer(("", 8080), Phone).serve_forever()"""
 
-    def printed(self, beginning):
-        with open(f"{fleet.ROOT}/README.md", encoding="utf-8") as file:
-            return next(re.sub(" +# .*", "", line.strip()) for line in file if line.startswith(beginning))
-
     def machine(self, name):
         machine = Machine(self, name)
         machine.type("install /opt/katydid /usr/local/bin/katydid")
         return machine
 
     def invite(self, beginning, nas, other):
-        here, there = re.split(r" \| ssh \S+ ", self.printed(beginning))
+        here, there = re.split(r" \| ssh \S+ ", printed(beginning))
         other.type(there, stdin=nas.shell(here).stdout)
 
     def carry_crontab_over(self, nas, machine):
         machine.type("echo '* * * * * root echo ${KATYDID_NODE:-cron} >> /opt/ticks' > /etc/cron.d/tick")
-        machine.type(self.printed("katydid import crontab --system >"))
-        machine.type(self.printed("katydid check cron.yaml") + " > /dev/null")
+        machine.type(printed("katydid import crontab --system >"))
+        machine.type(printed("katydid check cron.yaml") + " > /dev/null")
         if machine is not nas:
             shutil.copy(f"{machine.root}/cron.yaml", nas.root)
-        nas.type(self.printed("katydid apply cron.yaml"))
+        nas.type(printed("katydid apply cron.yaml"))
         machine.wait(f"katydid jobs | grep '^{machine.node}.*echo'")
-        machine.type(self.printed("katydid import crontab --system --disable-old"))
+        machine.type(printed("katydid import crontab --system --disable-old"))
         self.assertFalse(machine.holds("grep '^[^#]' /etc/cron.d/tick"))
 
     def hear_by_phone(self, nas):
@@ -237,16 +292,16 @@ http.server.HTTPServer(("", 8080), Phone).serve_forever()"""
         self.addCleanup(server.kill)
         url = f"http://{phone.address.split(':')[0]}:8080/"
         nas.wait(f"curl -s {url}")
-        nas.type(self.printed("katydid notify add phone").replace("https://ntfy.sh/", url))
+        nas.type(printed("katydid notify add phone").replace("https://ntfy.sh/", url))
 
     def test_from_three_crontabs_to_a_replaced_machine(self):
         nas, pi1, pi2 = machines = [self.machine(name) for name in ("nas", "pi1", "pi2")]
-        nas.type(self.printed("katydid init --service"))
+        nas.type(printed("katydid init --service"))
         for other in pi1, pi2:
             self.invite("katydid invite |", nas, other)
         nas.wait("test $(katydid members | grep -c alive) = 3")
         for beginning in "members", "add tidy", "set tidy", "label pi1", "export", "jobs", "why tidy", "status":
-            nas.type(self.printed(f"katydid {beginning}"))
+            nas.type(printed(f"katydid {beginning}"))
         for machine in machines:
             self.carry_crontab_over(nas, machine)
         for machine in machines:
@@ -255,7 +310,7 @@ http.server.HTTPServer(("", 8080), Phone).serve_forever()"""
         self.hear_by_phone(nas)
         nas.type("katydid add copy --every 10s --node pi2 --user root -- ls /opt/disk")
         nas.wait("grep 'copy failed on pi2' /opt/heard && grep 'No such file' /opt/heard")
-        self.assertIn("copy", nas.type("! " + self.printed("katydid status")))
+        self.assertIn("copy", nas.type("! " + printed("katydid status")))
         pi2.type("mkdir /opt/disk")
         nas.wait("grep 'copy is well again' /opt/heard")
         self.assertEqual(nas.type("cat /opt/heard").count("copy failed"), 1)
@@ -269,9 +324,9 @@ http.server.HTTPServer(("", 8080), Phone).serve_forever()"""
         for machine, name in (pi2, "pi2"), (new, "pi1"):
             machine.wait(f"grep -x {name} /opt/ticks")
             self.assertFalse(machine.holds("grep cron /opt/ticks"))
-        nas.type(self.printed("katydid restart"))
-        nas.type("export KATYDID_PASSPHRASE='a long one for the shelf'; " + self.printed("katydid backup"))
-        nas.type(self.printed("katydid expel pi2"))
+        nas.type(printed("katydid restart"))
+        nas.type("export KATYDID_PASSPHRASE='a long one for the shelf'; " + printed("katydid backup"))
+        nas.type(printed("katydid expel pi2"))
 
 
 class Openrc(Booted, story.Story):

@@ -60,6 +60,10 @@ class Service(story.Story):
         shown = self.node.run("service", "show", "systemd").stdout
         self.assertEqual(self.shell(f"cat {UNIT}"), shown.replace("/usr/bin/", "/usr/local/bin/").strip())
         self.assertEqual(self.node.run("service", "install", "systemd").stdout, "the service katydid starts with the machine\n")
+        for mishap in "chown 65534", "chmod 777", "chmod 700", f"ln -sf {fleet.BINARY}":
+            self.shell(f"{mishap} /usr/local/bin/katydid; echo mine > /var/other; ln -s /var/other /usr/local/bin/katydid.new")
+            self.node.run("service", "install", "systemd")
+            self.assertEqual(self.shell("stat -c '%U %A' /usr/local/bin/katydid; head -c 9 /var/other"), "root -rwxr-xr-x\nmine", mishap)
         self.assertIn("for another node", self.refusal("service", "install", "systemd", directory="/var/lib/katy"))
 
         self.node.start()
@@ -84,7 +88,25 @@ class Service(story.Story):
         self.assertIn("with sudo", self.shell(f"setpriv --reuid 65534 {program} init --service 2>&1"))
 
 
-class Scripts(unittest.TestCase):
+class Scripts(story.Story):
+    def test_that_for_procd_restarts_below_a_running_job_and_waits_at_a_stop(self):
+        """No procd can be had here. Like it, this stop only sends a signal."""
+        node, begun, ended = self.fleet.first_node(), self.fleet.path("begun"), self.fleet.path("ended")
+        script = node.run("service", "show", "procd").stdout.replace("/usr/bin/katydid", fleet.BINARY) + f"""
+            procd_open_instance() {{ :; }}; procd_close_instance() {{ :; }}; procd_set_param() {{ echo "$@"; }}
+            start() {{ start_service; }}
+            stop() {{ kill {node.runner} 2> /dev/null; service_stopped; }}\n"""
+
+        def call(action):
+            return subprocess.run(["sh"], input=script + action, capture_output=True, text=True, check=True,
+                                  env=self.fleet.environment).stdout
+        node.add("slow", "--every", "30d", "--shell", f"trap 'sleep 0.3; touch {ended}; exit' TERM; touch {begun}; sleep 600 & wait")
+        node.run("run", "slow")
+        fleet.wait_until(lambda: os.path.exists(begun), 30, "it runs")
+        self.assertIn(f"1 run goes on\ncommand {fleet.BINARY} agent --dir {node.directory}\n", call("restart"))
+        call(f"stop; test -e {ended}")
+        self.assertRegex(call("restart"), "^command ")
+
     def test_the_shell_reads_them(self):
         for manager, directory in (("openrc", "/var/lib/katydid"), ("procd", "/etc/katydid/node")):
             script = subprocess.run([fleet.BINARY, "service", "show", manager], capture_output=True, text=True, check=True).stdout

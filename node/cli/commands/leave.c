@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #include "node/cli/agent/client.h"
-#include "node/cli/agent/manager.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/service.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
@@ -280,9 +280,8 @@ int commands_leave(const struct command_line *line)
     bool is_erased = command_line_has(line, "erase");
     char *directory = place_dir(line);
     int status = leave(line, directory, is_erased);
-    const struct manager *manager = manager_find_running();
-    if (status == COMMAND_DONE && manager && manager_serves(manager, directory))
-        print_notice("its service has nothing to run now; `katydid service remove` takes that away");
+    if (status == COMMAND_DONE)
+        service_retire(directory);
     free(directory);
     if (status == COMMAND_DONE && command_line_has(line, "json"))
         document_print(json_pack("{s:b, s:b}", "left", true, "erased", is_erased));

@@ -24,6 +24,8 @@
 #include "node/io/runner/disk/agent_dir.h"
 
 #define PACKAGED_PROGRAM "/usr/bin/katydid"
+#define HOOKS            "/etc/needrestart/restart.d"
+#define HOOK             HOOKS "/katydid.service"
 #define COMPLETION       "/usr/local/share/bash-completion/completions/katydid"
 
 enum {
@@ -93,9 +95,14 @@ static int run_shell(const char *command, const char *failure)
 
 // ---- files ----
 
-static bool has_content(const char *path, struct bytes content)
+// One that was moved there may still be its downloader's, or be closed to the user katydid.
+static bool is_installed(const char *path, struct bytes content)
 {
+    struct stat status;
     struct buffer there = {0};
+    if (lstat(path, &status) != 0 || status.st_uid != 0 ||
+        (status.st_mode & ~(mode_t)S_IWUSR) != (S_IFREG | 0555))
+        return false;
     bool has = file_load(path, content.size, &there) == 0 && bytes_equal(buffer_view(&there), content);
     buffer_deinit(&there);
     return has;
@@ -106,7 +113,8 @@ static int put_file(const char *path, struct bytes content, mode_t mode)
 {
     char *fresh = print_new("%s.new", path);
     int error = -file_make_above(path, 0755);
-    FILE *file = error ? NULL : fopen(fresh, "we");
+    unlink(fresh); // a link there is not followed
+    FILE *file = error ? NULL : fopen(fresh, "wxe");
     if (!error && (!file || fwrite(content.data, 1, content.size, file) != content.size ||
                    fflush(file) != 0 || fchmod(fileno(file), mode) != 0 || fsync(fileno(file)) != 0))
         error = errno;
@@ -250,7 +258,7 @@ static int put_program(const struct service *service)
     struct buffer own = {0};
     int error = file_load("/proc/self/exe", SIZE_MAX - 1, &own);
     int status = error ? print_failure("this program cannot be read: %s", strerror(-error)) : COMMAND_DONE;
-    if (!error && !has_content(service->program, buffer_view(&own))) {
+    if (!error && !is_installed(service->program, buffer_view(&own))) {
         status = put_file(service->program, buffer_view(&own), 0755);
         if (status == COMMAND_DONE)
             say(service, "copied this program to %s", service->program);
@@ -269,6 +277,17 @@ static void put_completion(const struct service *service)
     char *command = print_new("%s completion bash > " COMPLETION, service->program);
     (void)holds(command);
     free(command);
+}
+
+// Also where there is no needrestart yet. One of the machine's owner stays.
+static int put_hook(const struct service *service)
+{
+    static const char TEXT[] =
+        "#!/bin/sh\n" MANAGER_MARK ". A restart would end running jobs, apt among them if a job runs it.\n"
+        "exec systemctl reload katydid.service\n";
+    if (service->manager != manager_find("systemd") || access(HOOK, F_OK) == 0)
+        return COMMAND_DONE;
+    return put_file(HOOK, bytes_of_text(TEXT), 0755);
 }
 
 static int put_unit(const struct service *service)
@@ -343,6 +362,8 @@ static int install(struct service *service)
     if (status == COMMAND_DONE)
         status = put_unit(service);
     if (status == COMMAND_DONE)
+        status = put_hook(service);
+    if (status == COMMAND_DONE)
         status = run_shell(service->manager->enable, "the service cannot be enabled");
     if (status == COMMAND_DONE)
         status = start(service);
@@ -395,6 +416,15 @@ char *service_advice(const struct command_line *line, const char *directory)
 
 // ---- remove, show ----
 
+void service_retire(const char *directory)
+{
+    const struct manager *manager = manager_find_running();
+    if (!manager || !manager_serves(manager, directory))
+        return;
+    (void)holds(manager->stop); // OpenRC and procd start an agent again, however it has ended
+    print_notice("its service has nothing to run now; `katydid service remove` takes that away");
+}
+
 static int remove_service(struct service *service)
 {
     const struct manager *manager = service->manager;
@@ -410,6 +440,7 @@ static int remove_service(struct service *service)
     if (status != COMMAND_DONE)
         return status;
     unlink(COMPLETION);
+    (void)holds("grep -q '" MANAGER_MARK "' " HOOK " && rm " HOOK " && rmdir " HOOKS " /etc/needrestart");
     say(service, "the service katydid is stopped and removed; the program and the user katydid stay");
     if (has_node(service))
         say(service, "so does the node in %s: its fleet sees it as away until `katydid expel`",
