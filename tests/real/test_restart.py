@@ -130,8 +130,15 @@ class Restart(story.Story):
             self.assertEqual((first, following.stdout.read(), following.wait()), ("before\n", "after\n", fleet.DONE))
 
     def test_a_channel_runs_the_agents_program_and_not_what_lies_where_that_was(self):
+        if os.geteuid() == 0:  # as in a container; a job of another user then closes the runner's /proc to all
+            self.one.stop()
+            self.one.prefix = [*self.one.prefix, "setpriv", "--bounding-set=-sys_ptrace"]
+            self.one.start()
         other = self.copy_program()
         self.restart_as(other)
+        if os.geteuid() == 0:
+            self.one.run("add", "theirs", "--every", "30d", "--user", "daemon", "--", "true")
+            self.one.run("run", "theirs", "--wait")
         os.unlink(other)
         os.symlink(shutil.which("false"), other)
         self.assertIn("exit 0", self.one.run("notify", "add", "hook", f"exec:{shutil.which('true')}").stdout)

@@ -19,13 +19,11 @@ static struct bytes input_of(const struct check *check)
 }
 
 // The command of a channel is this program, which asks this agent. Not by the path of its file: that may have
-// been in /tmp, and be anybody's by now. /proc knows best by which number it calls us.
+// been in /tmp, and be anybody's by now.
 static void tell_places(const struct runner *runner, struct environment *environment)
 {
-    char pid[16] = "", path[48], directory[PATH_MAX] = "";
-    (void)!readlink("/proc/self", pid, sizeof pid - 1);
-    snprintf(path, sizeof path, "/proc/%s/exe", pid);
-    environment_set(environment, "KATYDID_PROGRAM", path);
+    char path[32], directory[PATH_MAX] = "";
+    environment_set(environment, "KATYDID_PROGRAM", SPAWN_OWN_PROGRAM);
     snprintf(path, sizeof path, "/proc/self/fd/%d", runner->dir.directory);
     (void)!readlink(path, directory, sizeof directory - 1);
     environment_set(environment, "KATYDID_DIR", directory);
@@ -37,7 +35,8 @@ static void hand_over(struct runner *runner, const struct check *check, const st
     const struct definition *definition = &check->definition;
     struct environment environment;
     start_cause_describe(check, &environment);
-    if (strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0)
+    bool is_channel = strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
+    if (is_channel)
         tell_places(runner, &environment);
     const char **argv = base_alloc(definition->argument_count + 4, sizeof *argv);
     for (size_t i = 0; i < definition->argument_count; i++)
@@ -52,7 +51,8 @@ static void hand_over(struct runner *runner, const struct check *check, const st
                                     .path = environment_find(&environment, "PATH"),
                                     .account = &check->user,
                                     .directory = definition->directory,
-                                    .standard_input = input_of(check)};
+                                    .standard_input = input_of(check),
+                                    .gets_own_program = is_channel};
     if (definition->shell)
         request.subject = flaw_subject_of(definition, check->self->name);
     cage_init(&run->cage, &runner->processes.house, definition, check->user.user, &request.limits);

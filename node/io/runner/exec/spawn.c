@@ -178,6 +178,8 @@ IN_CHILD static bool open_files(struct handover *handover)
     if (input < 0 || dup2(input, STDIN_FILENO) < 0)
         return fail(handover, STAGE_INPUT);
     syscall(SYS_close_range, 3u, ~0u, 0u); // all are close-on-exec; this is for those a library forgot
+    if (handover->request->gets_own_program && open("/proc/self/exe", O_PATH) != 3)
+        return fail(handover, STAGE_SETUP);
     return true;
 }
 

@@ -23,6 +23,8 @@
 #include "proto/definition_options.h"
 #include "proto/reason.h"
 
+#define SPAWN_OWN_PROGRAM "/proc/self/fd/3"
+
 struct spawn_limits {     // zeroes: none
     struct cgroup cgroup; // it begins there
     uint64_t data_bytes;  // RLIMIT_DATA
@@ -41,7 +43,8 @@ struct spawn_request {
     const struct account *account; // switched to when we are root; must be ourselves otherwise
     const char *directory;         // NULL: the account's home; a relative one starts there
     struct bytes standard_input;   // no data: /dev/null
-    int input;                     // borrowed: a descriptor in place of that; 0: none
+    int input;                     // for spawn_start: a descriptor in place of that, borrowed; 0: none
+    bool gets_own_program;         // ours is open in it, as SPAWN_OWN_PROGRAM
     struct spawn_limits limits;
     struct flaw_subject subject; // the child looks at it last of all; zeroes: at nothing
     bool is_rehearsal;           // and then ends: nothing is executed

@@ -276,7 +276,8 @@ static void copy_request(struct starters_item *item, const struct spawn_request 
         .directory = request->directory ? arena_text(arena, bytes_of_text(request->directory)) : NULL,
         .limits = request->limits,
         .subject = request->subject,
-        .is_rehearsal = request->is_rehearsal};
+        .is_rehearsal = request->is_rehearsal,
+        .gets_own_program = request->gets_own_program};
     if (request->limits.cpus)
         item->request.limits.cpus = arena_text(arena, bytes_of_text(request->limits.cpus));
     if (input.size) {
