@@ -6,6 +6,7 @@ import json
 import logging
 import os
 import pathlib
+import select
 import shutil
 import socket
 import ssl
@@ -216,6 +217,23 @@ class Channels(story.Story):
         self.assertEqual(smtps.logins + starttls.logins, [(b"me@example.org", b"s#e?s@m:e/")] * 2)
         self.node.run("notify", "add", "mail", to, "--no-test")
         self.assertIn(" smtp://***@127.0.0.1:", self.node.run("notify").stdout)
+
+    def test_an_agent_that_lies_chooses_no_options_for_a_program(self):
+        """Between the two, the name of the node is changed."""
+        os.mkdir(liar := self.fleet.path("liar"))
+        listener = socket.create_server(f"{liar}/control", family=socket.AF_UNIX)
+        self.addCleanup(listener.close)
+
+        def relay(directory):
+            with listener.accept()[0] as asker, socket.socket(socket.AF_UNIX) as agent:
+                agent.connect(f"{directory}/control")
+                while said := (source := select.select([asker, agent], [], [])[0][0]).recv(65536):
+                    (agent if source is asker else asker).sendall(said.replace(b"nas", b"-o;"))
+        threading.Thread(target=relay, args=(self.node.directory,), daemon=True).start()
+        away = self.node.ask("members")["items"][0]["id"] + b"N\1".hex() + "00" * 14
+        self.node.directory = liar
+        answer = self.send(self.web.url, KATYDID_NEWS=away)
+        self.assertEqual(answer.stdout, "sent (HTTP 200): ? is away\n", answer.stderr)
 
     def test_what_is_no_destination_is_refused_in_one_line(self):
         for to, hint in (("me@example.org", "mailto:"), ("mailto:-oQ@x", "one mail address"), ("exec:hook", "begins with /"),

@@ -32,6 +32,12 @@ PRINTF_LIKE(2, 3) static void set_title(struct letter *letter, const char *forma
             *c = '?';
 }
 
+// The agent says it, and may be in wrong hands; a title is an argument of a program that root runs.
+static const char *checked_name(const char *node)
+{
+    return name_is_valid(bytes_of_text(node)) ? node : "?";
+}
+
 static void add_harmless(struct letter *letter, struct bytes line)
 {
     struct buffer safe = {0};
@@ -199,7 +205,7 @@ static struct print_text describe_end(const struct news *news, const struct find
     else if (is_failure && row->exit_code > 0)
         how = print_format(": exit %d", (int)row->exit_code);
     return print_format("%s%s%s%s", TEXT_AT(WORDS, news->status, "failed"), has_node ? " on " : "",
-                        has_node ? row->node : "", how.text);
+                        has_node ? checked_name(row->node) : "", how.text);
 }
 
 // "due Sun 02:30, took 48s, 3 times in a row", and why.
@@ -302,7 +308,7 @@ static int write_of_machine(struct client *client, const struct news *news, stru
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
         if (node_id_equal(&reply.is.member.node, &news->subject))
-            snprintf(letter->subject, sizeof letter->subject, "%s", reply.is.member.name);
+            snprintf(letter->subject, sizeof letter->subject, "%s", checked_name(reply.is.member.name));
     if (letter->subject[0])
         tell_of_machine(news, letter);
     return client_end(client);
