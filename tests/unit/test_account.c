@@ -44,6 +44,9 @@ static void others_are_found_while_one_is_waited_for(void **state)
     (void)state;
     assert_null(account_find(&cache, "far", 1));
     assert_string_equal(cache.why, "user: the name service does not answer");
+    assert_true(cache.is_late);
+    assert_null(account_find(&cache, "far", 1 + ACCOUNT_SILENT_MS));
+    assert_false(cache.is_late);
     assert_int_equal(account_find(&cache, "root", 1)->user, 0);
     assert_null(account_find(&cache, "no-such-user", 1));
     assert_string_equal(cache.why, "user: unknown");

@@ -40,14 +40,22 @@ static uint8_t ask_command(struct runner *runner, struct check *check)
     return outcome ? FRAME_RULE_LOOKING : 0;
 }
 
-int start_when_judge(struct runner *runner, struct check *check)
+static uint8_t ask_all(struct runner *runner, struct check *check)
 {
+    if (check->is_user_late) {
+        reason_set(&check->reason, "%s: %s", check->user_trouble, check->user.name);
+        return FRAME_RULE_LOOKING;
+    }
     // Without its user there is nobody to run a command as, and the start fails for that.
     if (!check->definition.when.count || check->user_trouble)
         return 0;
     uint8_t rule = ask_sensors(runner, check);
-    if (!rule && conditions_command(&check->definition.when))
-        rule = ask_command(runner, check);
+    return !rule && conditions_command(&check->definition.when) ? ask_command(runner, check) : rule;
+}
+
+int start_when_judge(struct runner *runner, struct check *check)
+{
+    uint8_t rule = ask_all(runner, check);
     if (!rule)
         return 0;
     check->rule = rule;

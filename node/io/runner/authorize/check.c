@@ -148,11 +148,12 @@ static int judge_user(struct check *check)
     const char *name = check->definition.user;
     const struct account *account = account_find(world->accounts, name, world->now_ms);
     check->user_trouble = account ? NULL : world->accounts->why;
+    check->is_user_late = !account && world->accounts->is_late;
     if (account)
         check->user = *account;
     else
         memcpy(check->user.name, name, sizeof check->user.name);
-    if (geteuid() != 0 && (!account || account->user != geteuid()))
+    if (geteuid() != 0 && !check->is_user_late && (!account || account->user != geteuid()))
         return check_deny(check, "user %s: this agent was not started by root and cannot become another user",
                           name);
     return 0;

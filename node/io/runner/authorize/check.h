@@ -80,6 +80,7 @@ struct check {
     int64_t happened_ms;                 // when what it is for happened; 0: it has a due time, or is an order
     struct account user;                 // name only when there is no such user
     const char *user_trouble;            // why there is none; NULL: there is
+    bool is_user_late;                   // there may be one in a moment
     const struct watches_news *news;     // of a file; NULL: it is not about one
     struct hash needed;                  // CHECK_NEED
     uint8_t rule;                        // CHECK_DENIED

@@ -186,5 +186,6 @@ const struct account *account_find(struct account_cache *cache, const char *name
         take_answer(slot, ACCOUNT_PATIENCE_MS);
     }
     cache->why = slot->question ? "user: the name service does not answer" : ACCOUNT_UNKNOWN;
+    cache->is_late = slot->question && now_ms < slot->asked_ms + ACCOUNT_SILENT_MS;
     return slot->is_known ? &slot->account : NULL;
 }

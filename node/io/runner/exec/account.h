@@ -3,7 +3,7 @@
 // Name services may read files, ask the network and allocate, so none of that happens in the child. A
 // directory server that is gone may keep them for minutes, so a thread of its own asks, and whoever needs the
 // answer waits ACCOUNT_PATIENCE_MS at most: jobs of other users start on time. Until it comes the last answer
-// counts, however old it is.
+// counts, however old it is. Where there is none, a start may wait for it, up to ACCOUNT_SILENT_MS.
 //
 // In a container the agent's own user may have no name. It is then known by its number, or as root; no other
 // number names anybody, so that a policy has one name to look for.
@@ -23,6 +23,7 @@ enum {
     ACCOUNT_CACHE_COUNT = 32,
     ACCOUNT_AGE_MS = 10000,
     ACCOUNT_PATIENCE_MS = 250,
+    ACCOUNT_SILENT_MS = 10000,
 };
 
 #define ACCOUNT_UNKNOWN "user: unknown" // `why`, when there is surely none
@@ -46,6 +47,7 @@ struct account_cache {
         uint64_t asked_ms; // 0: empty
     } slots[ACCOUNT_CACHE_COUNT];
     const char *why; // account_find had none: a sentence part that the name ends
+    bool is_late;    // the same: but the answer is still to be expected
 };
 
 // Where its commands start: its home, even one that is missing, for a command that was written for one folder
