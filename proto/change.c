@@ -104,6 +104,7 @@ static void order_check(struct codec *codec, void *out)
 {
     const Katydid__Change__Order *in = codec->message;
     struct order *order = out;
+    codec_check(codec, !order->user[0] || name_is_user(bytes_of_text(order->user)));
     order_read_changes(codec, order);
     bool is_range = order->from_ms > 0 && order->until_ms >= order->from_ms && order->action == ORDER_RUN;
     // An order to emit names an event, and events have no lives.
@@ -128,7 +129,7 @@ static const struct codec_field ORDER_FIELDS[] = {
     CODEC_COUNTER(11, struct order, authority_number),
     CODEC_INSTANT(12, struct order, from_ms),
     CODEC_INSTANT(13, struct order, until_ms),
-    CODEC_NAME_OR_EMPTY(14, struct order, user),
+    CODEC_WORD(14, struct order, user),
     CODEC_ANY(15, struct order, has_arguments),
     CODEC_TEXTS(16, struct order, arguments, argument_count, ORDER_ARGUMENT_COUNT_MAX, ORDER_WORDS_SIZE_MAX),
     CODEC_TEXTS(17, struct order, variables, variable_count, ORDER_VARIABLE_COUNT_MAX, ORDER_WORDS_SIZE_MAX),

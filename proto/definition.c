@@ -163,15 +163,78 @@ static void definition_check_environment(struct codec *codec, const struct defin
     }
 }
 
+// An older build has to keep and pass on every definition, also one that it cannot run. So what it would
+// refuse travels in a field that it skips, and it sees this.
+static const char STAND_IN[] = "needs-upgrade";
+
+static bool has_wide_user(const struct definition *definition)
+{
+    return definition->user[0] && !name_is_valid(bytes_of_text(definition->user));
+}
+
+static bool has_rule_zone(const struct definition *definition)
+{
+    return definition->zone && definition_zone_rule(definition->zone);
+}
+
+const char *definition_zone_rule(const char *zone)
+{
+    return name_fits(DEFINITION_ZONE_RULE "*", zone) ? zone + strlen(DEFINITION_ZONE_RULE) : NULL;
+}
+
+static bool definition_is_rule_zone(const char *zone)
+{
+    const char *rule = definition_zone_rule(zone);
+    for (const char *c = rule; c && *c; c++)
+        if (!definition_is_zone_character(*c) && !strchr(",/:<>", *c))
+            return false;
+    return rule && *rule;
+}
+
+static void definition_write(const void *in, struct arena *room, void *message)
+{
+    const ProtobufCBinaryData stand_in = {sizeof STAND_IN - 1, (uint8_t *)(uintptr_t)STAND_IN}; // only read
+    Katydid__Definition__Definition *out = message;
+    (void)room;
+    if (has_wide_user(in)) {
+        out->wide_user = out->user;
+        out->user = stand_in;
+    }
+    if (has_rule_zone(in)) {
+        out->rule_zone = out->zone;
+        out->zone = stand_in;
+    }
+}
+
+// Only beside the stand-in: no build is to run a job as another user, or at other times, than this one.
+static void definition_read_wide(struct codec *codec, struct definition *definition)
+{
+    const Katydid__Definition__Definition *in = codec->message;
+    const struct bytes user = bytes_of(in->wide_user.data, in->wide_user.len),
+                       zone = bytes_of(in->rule_zone.data, in->rule_zone.len);
+    codec_check(codec, definition->user[0] && definition_is_zone(definition->zone));
+    codec_check(codec, !user.size || (name_is_user(user) && !name_is_valid(user) &&
+                                      strcmp(definition->user, STAND_IN) == 0));
+    codec_check(codec, !zone.size || (name_is_text(zone, LIMIT_NAME_SIZE_MAX) &&
+                                      strcmp(definition->zone, STAND_IN) == 0));
+    if (user.size && !codec->failed)
+        memcpy(memset(definition->user, 0, sizeof definition->user), user.data, user.size);
+    if (zone.size && !codec->failed) {
+        const char *text = arena_text(codec->arena, zone);
+        codec_check(codec, text && definition_is_rule_zone(text));
+        definition->zone = text;
+    }
+}
+
 static void definition_check(struct codec *codec, void *out)
 {
-    const struct definition *definition = out;
+    struct definition *definition = out;
+    definition_read_wide(codec, definition);
     codec_check(codec, definition->life % 2 == 1);
     for (size_t i = 0; i < definition->need_count; i++)
         codec_check(codec, name_is_valid(bytes_of_text(definition->needs[i])));
     for (size_t i = 0; i < definition->not_node_count; i++)
         codec_check(codec, name_is_valid(bytes_of_text(definition->not_nodes[i])));
-    codec_check(codec, definition->user[0] && definition_is_zone(definition->zone));
     codec_check(codec, (definition->argument_count > 0) != (definition->shell != NULL));
     codec_check(codec, definition->argument_count == 0 || *definition->argv[0]);
     codec_check(codec, !definition->event_input || !definition->standard_input);
@@ -186,6 +249,7 @@ static void definition_check(struct codec *codec, void *out)
 #define SPAN(number, member, most)                  CODEC_NUMBER(number, struct definition, member, 0, most),
 #define SIZE(number, member, most)                  CODEC_COUNTER(number, struct definition, member),
 #define NAME(number, member, most)                  CODEC_NAME_OR_EMPTY(number, struct definition, member),
+#define USER(number, member, most)                  NAME(number, member, most) // and see STAND_IN
 #define TEXT(number, member, most)                  CODEC_TEXT_OR_NULL(number, struct definition, member, LIMIT_TEXT_SIZE_MAX),
 #define PATH(number, member, most)                  TEXT(number, member, most)
 #define WORD(number, member, most)                  SPAN(number, member, most)
@@ -258,7 +322,7 @@ static const struct codec_field FIELDS[] = {
 };
 static const struct codec_record DEFINITION = {
     CODEC_ROWS(FIELDS, struct definition), .descriptor = &katydid__definition__definition__descriptor,
-    .body_most = LIMIT_DEFINITION_SIZE_MAX, .read = definition_check};
+    .body_most = LIMIT_DEFINITION_SIZE_MAX, .read = definition_check, .write = definition_write};
 
 CODEC_FUNCTIONS(definition, struct definition, DEFINITION);
 
@@ -272,7 +336,8 @@ static struct hash definition_hash(const char *tag, const struct definition *def
 }
 
 // A build that has one has those before it.
-static const char *const NEEDS[] = {"limits", "placement", "extended-cron", "cron-habits", "node-choice"};
+static const char *const NEEDS[] = {"limits",      "placement",   "extended-cron",
+                                    "cron-habits", "node-choice", "wide-names"};
 
 void definition_note_needs(struct definition *definition, bool has_extended_expression)
 {
@@ -289,6 +354,8 @@ void definition_note_needs(struct definition *definition, bool has_extended_expr
         definition->needs = &NEEDS[3];
     if (definition->not_node_count || definition->prefer[0])
         definition->needs = &NEEDS[4];
+    if (has_wide_user(definition) || has_rule_zone(definition))
+        definition->needs = &NEEDS[5];
     definition->need_count = definition->needs != NULL;
 }
 

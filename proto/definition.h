@@ -120,6 +120,7 @@ struct definition_group { // a limit that jobs of one namespace share (node/core
 #define DEFINITION_MILLI_MEMBER(member)              uint32_t member;
 #define DEFINITION_LIST_MEMBER(member)               const char *member;
 #define DEFINITION_NAME_MEMBER(member)               char member[NAME_ROOM];
+#define DEFINITION_USER_MEMBER(member)               char member[NAME_ROOM];
 #define DEFINITION_TEXT_MEMBER(member)               const char *member;
 #define DEFINITION_PATH_MEMBER(member)               const char *member;
 #define DEFINITION_WORD_MEMBER(member)               enum definition_##member member;
@@ -144,7 +145,7 @@ struct definition {
 
     const struct definition_trigger *triggers;
     size_t trigger_count;
-    const char *zone; // "UTC", "Europe/Berlin", "local"; never empty, never a path that leads out
+    const char *zone; // "UTC", "Europe/Berlin", "local", "TZ=JST-9"; never empty, never a path that leads out
     enum definition_catch_up catch_up;
     uint64_t catch_up_within_ms;
     uint64_t catch_up_spread_ms; // what is caught up starts within so long, by hash of job and node
@@ -201,6 +202,11 @@ uint32_t definition_parallel_count(const struct definition *definition); // of i
 bool definition_allows_name(const struct definition *definition, const char *node);
 // Does it choose among the nodes, by name or label?
 bool definition_chooses_nodes(const struct definition *definition);
+
+// A zone that needs no file: a rule of POSIX behind this mark. Without one `UTC+2` would pass for a rule, and
+// lie two hours west.
+#define DEFINITION_ZONE_RULE "TZ="
+const char *definition_zone_rule(const char *zone); // points into it; NULL: it is a name
 
 // "phone" of the job "notify/phone"; NULL: it is of another namespace.
 const char *definition_channel_name(const char *job);

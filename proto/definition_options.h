@@ -8,7 +8,8 @@
 //
 //   FIELD(number, kind, member, most, key, place, option, argument, help, words)
 //   number   as in definition.proto
-//   kind     SPAN (ms), SIZE (bytes), NAME, TEXT, PATH (a text from / on), WORD (enum definition_<member>),
+//   kind     SPAN (ms), SIZE (bytes), NAME, USER, TEXT, PATH (a text from / on), WORD (enum
+//   definition_<member>),
 //            COUNT (1 and more), LEVEL (0 and more; the member holds one more, so that 0 is the default),
 //            MILLI (0.01 and more, held in thousandths), LIST (a text for proto/number_list.h)
 //   most     of a span, size, count or level, or in a list; of a word the last enumerator
@@ -63,7 +64,7 @@ enum definition_preemptible {
     OPTION("boot", NULL, false, "when a machine it may run on has booted")                                   \
     OPTION("member", "join|leave|dead", true, "when a node comes, goes or dies")                             \
     OPTION("shell", "LINE", false, "a line for /bin/sh, instead of a command behind --")                     \
-    FIELD(32, NAME, user, 0, "user", WHO, "user", "NAME", "with whose rights it runs (default: your login)", \
+    FIELD(32, USER, user, 0, "user", WHO, "user", "NAME", "with whose rights it runs (default: your login)", \
           NO_WORDS)                                                                                          \
     OPTION("zone", "ZONE", false,                                                                            \
            "time zone of --cron and --at, or local (default: the one of this machine)")                      \

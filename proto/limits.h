@@ -5,7 +5,7 @@
 #define PROTO_LIMITS_H
 
 enum {
-    // Names: job, namespace, node, label, event, user match [A-Za-z0-9][A-Za-z0-9._-]{0,62}.
+    // Names: job, namespace, node, label, event match [A-Za-z0-9][A-Za-z0-9._-]{0,62}.
     LIMIT_NAME_SIZE_MAX = 63,
     LIMIT_LABEL_VALUE_SIZE_MAX = 63,
     LIMIT_TEXT_SIZE_MAX = 1024, // reasons, notes, addresses

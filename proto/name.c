@@ -19,6 +19,19 @@ bool name_is_valid(struct bytes text)
     return true;
 }
 
+bool name_is_user(struct bytes text)
+{
+    if (text.size == 0 || text.size > LIMIT_NAME_SIZE_MAX)
+        return false;
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t c = text.data[i];
+        bool fits_behind = c == '.' || c == '-' || c == '@' || (c == '$' && i == text.size - 1);
+        if (!name_is_first(c) && c != '_' && !(i && fits_behind))
+            return false;
+    }
+    return true;
+}
+
 size_t name_character_size(struct bytes text)
 {
     uint8_t first = text.data[0];

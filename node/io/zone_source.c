@@ -4,6 +4,8 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "node/core/calendar/zone_link.h"
 #include "node/io/file.h"
@@ -36,4 +38,17 @@ int zone_source_read(int file, struct buffer *out)
     if (error)
         buffer_clear(out);
     return error;
+}
+
+const char *zone_source_load_rule(const char *path, struct buffer *text)
+{
+    int file = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+    if (file >= 0) {
+        (void)zone_source_read(file, text);
+        close(file);
+    }
+    buffer_add_u8(text, 0);
+    char *line = (char *)text->data;
+    line[strcspn(line, "\n")] = '\0';
+    return line;
 }

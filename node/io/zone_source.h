@@ -9,5 +9,9 @@
 int zone_source_open(const char *folder, const char *name);
 // All of it, or nothing and -errno; -EFBIG above LIMIT_ZONE_FILE_SIZE_MAX.
 int zone_source_read(int file, struct buffer *out);
+// Where OpenWrt keeps its time zone: a rule of POSIX, in the first line.
+#define ZONE_SOURCE_RULE_FILE "/etc/TZ"
+// That line, in `text`, which is the caller's to deinit; "" where there is none.
+const char *zone_source_load_rule(const char *path, struct buffer *text);
 
 #endif

@@ -1,5 +1,8 @@
 # test_crontab_machine.py - the crontabs of a machine become its jobs: its name, its zone, its cron, its old lines.
+import concurrent.futures
+import json
 import os
+import re
 import shutil
 import subprocess
 import unittest
@@ -45,6 +48,10 @@ class Machine(story.Story):
 
     def imported(self, *options, **how):
         return self.node.run("import", "crontab", *options, **how)
+
+    def add_users(self, *names):
+        self.put("/etc/passwd", self.read("/etc/passwd") + "".join(
+            f"{name}:x:{60100 + i}:100::/nonexistent:/bin/sh\n" for i, name in enumerate(names)))
 
     def start(self):
         self.node.init()
@@ -100,6 +107,94 @@ class Machine(story.Story):
         self.imported("--system", "--enable-old")
         self.assertEqual((self.read("/etc/cron.d/x"), self.read(f"{SPOOL}/daemon")), (text, own))
 
+    def test_whoever_the_system_knows_can_be_the_user_of_a_job(self):
+        users = ("_aide", "Debian-x", "first.last", "host$")
+        self.add_users(*users)
+        self.start()
+        self.put("/etc/crontab", "".join(f"@yearly {user} echo $(id -un) {i}\n" for i, user in enumerate(users)))
+        text = self.imported("--system").stdout
+        self.node.run("apply", "-", stdin=text)
+        for user, job in zip(users, re.findall(r"(?m)^  (one\.\S+):", text), strict=True):
+            self.node.run("run", job, "--wait")
+            self.assertEqual(self.node.run("logs", job).stdout.split()[0], user)
+        self.node.run("apply", "-", stdin=self.imported("-", "--user", "host$", stdin="@yearly id\n").stdout)
+        self.node.run("run", "one.host-.id", "--wait", "--env", "A=1")
+
+    def test_a_start_waits_for_a_name_service_that_is_slow(self):
+        self.start()
+        for user in ("root", "daemon"):
+            self.node.run("add", user, "--every", "3000d", "--user", user, "--", "true")
+        self.node.run("run", "root", "--wait")
+        self.put("/etc/group.kept", self.read("/etc/group"))
+        os.remove(self.root + "/etc/group")
+        os.mkfifo(self.root + "/etc/group")
+        self.node.run("run", "daemon")
+        self.node.run("run", "root", "--wait")  # by now the runner has lost its patience
+        os.link(self.root + "/etc/group", self.root + "/etc/pipe")
+        os.rename(self.root + "/etc/group.kept", self.root + "/etc/group")
+        self.addCleanup(os.close, os.open(self.root + "/etc/pipe", os.O_RDWR))
+        fleet.wait_until(lambda: self.node.ended("daemon"), 60, "it has run")
+        self.assertEqual([run["outcome"] for run in self.node.runs("daemon")], ["ok"])
+
+    def test_a_user_gets_neither_the_rights_nor_the_jobs_of_another(self):
+        self.add_users("eve", "eve.smith")
+        self.put(f"{SPOOL}/eve", "@daily root smith.backup\n@daily smith.backup\n", 0o600)
+        self.put("/var/spool/copy/eve", "@daily root id\n", 0o600)
+        for folder in (f"{SPOOL}/.", "/var/spool/copy"):
+            self.assertIn("whose files", self.imported(folder, status=fleet.USAGE).stderr)
+        self.assertIn("whose anacrontab", self.node.run("import", "anacron", f"{SPOOL}/eve", status=fleet.USAGE).stderr)
+        self.assertIn("one.eve.smith.backup:", self.imported(SPOOL, "--node", "one").stdout)
+        self.assertIn("one.eve-smith.backup:",
+                      self.imported("-", "--user", "eve.smith", "--node", "one", stdin="@daily backup\n").stdout)
+        many = self.imported("-", "--user", "eve", stdin="@reboot a\n" * 105, status=fleet.PARTIAL)
+        self.assertIn("101 jobs, 4 not carried", many.stderr)
+
+    def test_programs_of_one_name_in_two_folders_are_two_jobs(self):
+        for folder in ("/etc/cron.daily", "/etc/cron.weekly"):
+            shutil.rmtree(self.root + folder, ignore_errors=True)
+            self.put(f"{folder}/man-db", "#!/bin/sh\n", 0o755)
+            text = self.imported(os.path.relpath(folder, "/"), "--node", "one").stdout
+            self.assertIn(f"one.root.{folder[10:]}.man-db:\n", text)
+            self.assertIn(f"shell: {folder}/man-db\n", text)
+
+    def test_only_the_line_that_a_job_stands_for_goes_off(self):
+        self.start()
+        for name in "ab":
+            self.put(f"/etc/cron.d/{name}", f"SITE={name}\n0 3 1 1 * root renew\n")
+        self.node.run("apply", "-", stdin=self.imported("/etc/cron.d/a").stdout)
+        self.imported("/etc/cron.d/b", "--disable-old", status=fleet.PARTIAL)
+        self.put("/etc/cron.d/a", "SITE=a\n0 9 1 1 * root renew\n0 3 1 1 * root renew\n")
+        os.setxattr(self.root + "/etc/cron.d/a", "trusted.label", b"cron")
+        self.imported("/etc/cron.d/a", "--disable-old", status=fleet.PARTIAL)
+        self.assertEqual(self.read("/etc/cron.d/a"), "SITE=a\n0 9 1 1 * root renew\n#katydid: 0 3 1 1 * root renew\n")
+        self.assertEqual(os.getxattr(self.root + "/etc/cron.d/a", "trusted.label"), b"cron")
+        self.assertEqual(sorted(os.listdir(self.root + "/etc/cron.d")), ["a", "b"])
+
+    def test_no_other_file_is_changed_than_the_one_that_was_read_and_that_cron_reads(self):
+        self.start()
+        copy, line = ("/var/spool/tab", "--user", "daemon"), "@yearly id\n"
+        self.put(copy[0], line)
+        made = self.imported(*copy)
+        self.assertIn("import crontab --user daemon --disable-old", made.stderr)
+        self.node.run("apply", "-", stdin=made.stdout)
+        self.assertIn("cron does not read", self.imported(*copy, "--disable-old", status=fleet.USAGE).stderr)
+        # A pipe holds the reader while its owner puts a link in its place.
+        os.remove(self.root + copy[0])
+        os.mkfifo(self.root + copy[0])
+        self.put("/etc/precious", "of root\n")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            done = pool.submit(self.imported, *copy, "--dialect", "supercronic", "--disable-old", status=fleet.FAILED)
+            with open(self.root + copy[0], "w", encoding="utf-8") as pipe:
+                os.remove(self.root + copy[0])
+                os.symlink("/etc/precious", self.root + copy[0])
+                pipe.write(line)
+        self.assertEqual(self.read("/etc/precious"), "of root\n")
+        self.assertIn("was edited just now", done.result().stderr)
+        large = "#katydid: @yearly root id\n" + ("#" * 999 + "\n") * 1100
+        self.put("/etc/crontab", large)
+        self.assertIn("stays as it is", self.imported("/etc/crontab", "--enable-old").stderr)
+        self.assertEqual(len(self.read("/etc/crontab")), len(large))
+
     def test_what_cron_never_ran_stays_behind(self):
         good = "@daily root true\n"
         files = {"bad": good + "61 * * * * root x\n", "stranger": good + "@daily no-such-user x\n", "unended": good + good[:-1],
@@ -112,6 +207,13 @@ class Machine(story.Story):
         os.rename(self.root + "/usr/sbin/cron", self.root + "/usr/sbin/crond")
         done = self.imported("--system", status=fleet.PARTIAL)
         self.assertRegex(done.stderr, "(?s)read as cronie does.* 5 jobs,")
+
+    def test_the_crontab_of_who_has_left_stays_behind(self):
+        self.add_users("gone", "linked")
+        self.put("/etc/shadow", "gone:*:19000:0:99999:7::1:\n", 0o600)
+        self.put(f"{SPOOL}/gone", "@daily true\n", 0o600)
+        os.symlink("gone", f"{self.root}{SPOOL}/linked")
+        self.assertRegex(self.imported(SPOOL, "--diff", status=fleet.PARTIAL).stdout, "(?s)gone has expired.*follows no link")
 
     def test_the_crontabs_of_busybox_name_no_users(self):
         self.put("/etc/crontabs/root", "0 3 * * * backup $(date +%F)\n", 0o600)
@@ -144,6 +246,13 @@ class Machine(story.Story):
         self.assertRegex(self.node.run("--json", "next", "one.root.true").stdout, "T0[12]:00:00")
         os.remove(local)
         self.put("/etc/TZ", "CET-1CEST,M3.5.0,M10.5.0/3\n")
+        self.node.run("apply", "-", stdin=self.imported("-", "--user", "root", stdin="0 3 1 1,7 * id\n").stdout)
+        due = json.loads(self.node.run("--json", "next", "one.root.id", "--count", "2").stdout)
+        self.assertEqual(sorted(text[5:16] for text in due), ["01-01T02:00", "07-01T01:00"])
+        self.node.run("add", "soon", "--cron", "* * * * * *", "--user", "root", "--", "true")
+        fleet.wait_until(lambda: self.node.ended("soon", "ok"), 60, "the runner knows the rule too")
+        self.assertIn('zone: "TZ=CET-1CEST,M3.5.0,M10.5.0/3"', self.node.run("export").stdout.split("  soon:")[1])
+        self.put("/etc/TZ", "CET-1CEST\n")
         self.assertIn("say with --zone", answer(fleet.FAILED))
 
 

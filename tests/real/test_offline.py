@@ -188,7 +188,7 @@ jobs:
         self.assertIn(f"# one job for every program of {parts}, now a_two, b-one", made)
         self.run_it("check", "-", stdin=made)
         each = self.run_it("import", "crontab", "--user", "root", parts, status=5)
-        self.assertIn(".root.a_two:\n", each.stdout)
+        self.assertIn(".root.daily.a_two:\n", each.stdout)
         self.assertIn("3 lines: 2 jobs, 1 not carried over", each.stderr)
 
 

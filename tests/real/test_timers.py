@@ -134,6 +134,25 @@ class Systemd(Imports):
         self.assertIn("is not enabled", self.node.run("import", "systemd", self.fleet.path("lib/off.timer")).stdout)
         self.assertIn("there is no none.timer", self.node.run("import", "systemd", "none", status=fleet.FAILED).stderr)
 
+    @unittest.skipUnless(ME == "root", "needs root")
+    def test_the_timers_of_a_user_have_the_rights_of_that_user(self):
+        os.chmod(self.fleet.folder, 0o755)
+        for name, lines in {"fine": "User=", "rises": "User=root", "number": "User=0", "peeks": "User=", "waits": "User=",
+                            "two\nlines": "User=", "swells": "User=\nEnvironment=A=" + "a" * 9999 + "\nExecStart=a " + "${A}" * 4000}.items():
+            self.timer(name, f"{lines}\nExecStart=+env")
+        os.chmod(self.write("secret.conf", "[Service]\nEnvironment=WORD=of-root\n"), 0o600)
+        for name in ("peeks", "waits"):
+            os.mkdir(self.fleet.path(f"lib/{name}.service.d"))
+        os.symlink(self.fleet.path("secret.conf"), self.fleet.path("lib/peeks.service.d/a.conf"))
+        os.mkfifo(self.fleet.path("lib/waits.service.d/a.conf"))
+        answer = self.node.run("import", "systemd", "--user", "daemon", status=fleet.PARTIAL)
+        self.assertNotRegex(answer.stdout, "of-root|user: root")
+        self.assert_says(answer.stdout, "one.daemon.timer.fine:", "nothing as another user", "Permission denied", "no file",
+                         "no name of a unit", "longer arguments")
+        self.assert_says(answer.stderr, "1 job, 6 not carried", "logged in as daemon")
+        path = self.write("systemd/user/own.timer", "[Timer]\nOnCalendar=daily\n")
+        self.assertIn("would run as root", self.node.run("import", "systemd", path, status=fleet.FAILED).stderr)
+
 
 ANACRONTAB = """\
 # a comment
@@ -204,6 +223,9 @@ class Others(Imports):
         self.node.start()
         self.node.run("apply", "-", stdin=answer.stdout)
         self.assertEqual(self.output("one.shop.cronjob.report"), "[a b][$(B)][$(NONE)]")
+        doubling = CRONJOBS.replace("{name: B,", '{name: A, value: "$(A)$(A)"}, ' * 60 + "{name: B,")
+        self.assertIn("does not fit a job",
+                      self.node.run("import", "kubernetes", "-", "--user", ME, stdin=doubling, status=fleet.PARTIAL).stdout)
 
 
 if __name__ == "__main__":

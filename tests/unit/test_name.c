@@ -21,6 +21,18 @@ static void names_follow_the_pattern(void **state)
     assert_false(name_is_valid(bytes_of("a\0b", 3)));
 }
 
+static void users_have_more_names(void **state)
+{
+    (void)state;
+    static const char *const good[] = {"_aide", "Debian-exim", "www-data", "first.last",
+                                       "host$", "a@b.org",     "1000"};
+    static const char *const bad[] = {"", "-a", ".", "..", "$", "a$b", "@a", "a b", "a/b", "*", "a:b", "a\n"};
+    for (size_t i = 0; i < COUNT_OF(good); i++)
+        assert_true(name_is_user(bytes_of_text(good[i])));
+    for (size_t i = 0; i < COUNT_OF(bad); i++)
+        assert_false(name_is_user(bytes_of_text(bad[i])));
+}
+
 static void names_have_63_characters_at_most(void **state)
 {
     (void)state;
@@ -155,6 +167,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_follow_the_pattern),
+        cmocka_unit_test(users_have_more_names),
         cmocka_unit_test(names_have_63_characters_at_most),
         cmocka_unit_test(text_is_utf8_without_zero_bytes),
         cmocka_unit_test(four_byte_characters_end_at_10ffff),

@@ -170,14 +170,31 @@ static void without_any_file_there_is_utc(void **state)
     assert_int_equal(offset_s(world, "local"), 0);
 }
 
+static void a_rule_is_a_zone_also_that_of_the_machine(void **state)
+{
+    struct world *world = *state;
+    char path[SUPPORT_DIR_ROOM + 16];
+    assert_int_equal(offset_s(world, "TZ=AEST-10AEDT,M10.1.0,M4.1.0/3"), 11 * 3600);
+    assert_null(zone_files_zone(&world->files, "TZ=../UTC"));
+    assert_null(zone_files_zone(&world->files, "UTC+2"));
+    snprintf(path, sizeof path, "%s/TZ", world->folder);
+    FILE *file = fopen(path, "w");
+    fputs("IST-5:30\n", file);
+    fclose(file);
+    world->files.local = "/no/such";
+    world->files.local_rule = path;
+    assert_int_equal(offset_s(world, "local"), 5 * 3600 + 1800);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(an_update_is_noticed_within_a_minute),   TEST(a_zone_may_appear_and_go),
-        TEST(junk_giants_and_folders_are_no_zones),   TEST(names_cannot_leave_the_folder),
-        TEST(of_the_data_itself_the_version_is_read), TEST(utc_needs_no_file_and_local_is_the_machines),
-        TEST(a_zone_is_found_under_its_other_names),  TEST(without_any_file_there_is_utc),
+        TEST(an_update_is_noticed_within_a_minute),      TEST(a_zone_may_appear_and_go),
+        TEST(junk_giants_and_folders_are_no_zones),      TEST(names_cannot_leave_the_folder),
+        TEST(of_the_data_itself_the_version_is_read),    TEST(utc_needs_no_file_and_local_is_the_machines),
+        TEST(a_zone_is_found_under_its_other_names),     TEST(without_any_file_there_is_utc),
+        TEST(a_rule_is_a_zone_also_that_of_the_machine),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -78,9 +78,9 @@ const char *place_user(void)
     const char *caller = getenv("SUDO_USER");
     if (geteuid() != 0) {
         const char *login = place_login();
-        return name_is_valid(bytes_of_text(login)) ? login : NULL;
+        return name_is_user(bytes_of_text(login)) ? login : NULL;
     }
-    if (!caller || strcmp(caller, "root") == 0 || !name_is_valid(bytes_of_text(caller)))
+    if (!caller || strcmp(caller, "root") == 0 || !name_is_user(bytes_of_text(caller)))
         return NULL;
     return caller;
 }

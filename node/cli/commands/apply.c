@@ -369,7 +369,7 @@ static int read_files(const struct command_line *line, struct job_set *set)
         .user_hint = "as root, say with whose rights it runs: `user: NAME` in the file, or apply --user NAME",
         .now_ms = clock_wall_ms(),
     };
-    if (user && !name_is_valid(bytes_of_text(user)))
+    if (user && !name_is_user(bytes_of_text(user)))
         return print_usage("--user `%.80s` is no name of a user", user);
     int status = COMMAND_DONE;
     for (size_t i = 0; i < line->argument_count && status == COMMAND_DONE; i++)

@@ -2,7 +2,6 @@
 // For what is no crontab it finds out the machine and leaves the rest to import_others.h.
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +18,7 @@
 #include "node/cli/job/crontab_place.h"
 #include "node/cli/job/job_defaults.h"
 #include "node/cli/job/run_parts.h"
+#include "node/cli/job/wording.h"
 #include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
 #include "proto/name.h"
@@ -34,6 +34,7 @@ struct task {
     struct zone_file zone;
     const char *sign; // of the dialect
     bool switches;    // old lines off or on
+    bool is_copy;     // what was named is not what the daemon reads
 };
 
 // ---- files and folders ----
@@ -49,7 +50,7 @@ static int take_file(struct task *task, const char *path)
         return COMMAND_DONE;
     }
     source.path = path;
-    source.is_installed = place != CRONTAB_PLACE_ELSEWHERE;
+    source.is_installed = place != CRONTAB_PLACE_ELSEWHERE || strcmp(path, CRONTAB_PLACE_OWN) == 0;
     if (place == CRONTAB_PLACE_OF_PERSON)
         source.user = strrchr(path, '/') + 1;
     int status = crontab_place_read(path, &text);
@@ -168,11 +169,19 @@ static int take_person(struct task *task, const char *user)
     return take_file(task, CRONTAB_PLACE_OWN);
 }
 
-// Whose lines they are, where neither they nor their place say it.
-static int find_owner(struct task *task, const char *path, bool is_folder)
+// Never by a guess: a person's line that is read so chooses its user itself.
+static bool names_users(const struct task *task, bool is_folder)
 {
-    const char *user = command_line_find(task->line, "user");
-    enum crontab_place_kind place = crontab_place_of(path);
+    if (command_line_has(task->line, "user-field"))
+        return true;
+    return is_folder ? name_fits("*/cron.d", task->path) || strcmp(task->path, "cron.d") == 0
+                     : name_fits("/etc/cron*", task->path) && !strchr(task->path + strlen("/etc/"), '/');
+}
+
+// Whose lines they are, where neither they nor their place say it.
+static int find_owner(struct task *task, enum crontab_place_kind place, bool is_folder)
+{
+    const char *user = command_line_find(task->line, "user"), *path = task->path;
     bool is_parts = is_folder && part_expression(path);
     if (place == CRONTAB_PLACE_OF_PERSON)
         return !user || (!is_folder && strcmp(user, strrchr(path, '/') + 1) == 0)
@@ -180,39 +189,55 @@ static int find_owner(struct task *task, const char *path, bool is_folder)
                    : print_usage("a crontab there is of the user it is called after; leave --user out");
     if (is_parts && task->switches)
         return print_usage("these are programs and no lines; run-parts passes one over after `chmod -x`");
-    if (!is_parts &&
-        (command_line_has(task->line, "user-field") || name_fits("/etc/cron*", path) || (is_folder && !user)))
+    if (!is_parts && (place == CRONTAB_PLACE_OF_SYSTEM || names_users(task, is_folder)))
         return user ? print_usage("--user goes with a crontab that names no users; the lines of this one do")
                     : COMMAND_DONE;
+    if (!user && is_folder && !(is_parts && wording_begins(path, "/etc/cron.")))
+        return print_usage("say whose files these are: --user NAME%s",
+                           is_parts ? ""
+                                    : ", or --user-field if they are root's and their lines name the user");
     task->source.user = user ? user : is_parts ? "root" : place_user(); // as cron runs these folders
     return task->source.user ? COMMAND_DONE
                              : print_usage("as root, say whose crontab this is: --user NAME, or --user-field "
                                            "if its lines name the user");
 }
 
-static int take_path(struct task *task, const char *path)
+// The options that lead to the lines which cron runs.
+static struct print_text original_of(const struct task *task)
+{
+    return task->source.user ? print_format("--user %s", task->source.user) : print_format("--system");
+}
+
+static int take_path(struct task *task)
 {
     struct stat about = {0};
-    bool is_input = strcmp(path, "-") == 0;
-    if (is_input && task->switches)
-        return print_usage("standard input cannot be changed; name the file, or --user NAME");
-    if (!is_input && stat(path, &about) != 0)
-        return print_failure("%s: %s", path, strerror(errno));
-    int status = find_owner(task, path, S_ISDIR(about.st_mode));
+    bool is_input = strcmp(task->path, "-") == 0;
+    if (!is_input && stat(task->path, &about) != 0)
+        return print_failure("%s: %s", task->path, strerror(errno));
+    bool is_folder = S_ISDIR(about.st_mode);
+    char *file = print_new("%s%s", task->path, is_folder ? "/file" : "");
+    enum crontab_place_kind place = crontab_place_of(file);
+    free(file);
+    task->is_copy = is_input || (place == CRONTAB_PLACE_ELSEWHERE &&
+                                 task->source.dialect->kind != CRONTAB_DIALECT_SUPERCRONIC);
+    int status = find_owner(task, place, is_folder);
     if (status != COMMAND_DONE)
         return status;
-    return S_ISDIR(about.st_mode) ? take_folder(task, path) : take_file(task, path);
+    if (task->is_copy && task->switches)
+        return print_usage("cron does not read %s, so a change there is none; name its own file, or say %s",
+                           is_input ? "standard input" : task->path, original_of(task).text);
+    return is_folder ? take_folder(task, task->path) : take_file(task, task->path);
 }
 
 static int take_sources(struct task *task)
 {
     const char *user = command_line_find(task->line, "user");
-    if (user && !name_is_valid(bytes_of_text(user)))
+    if (user && !name_is_user(bytes_of_text(user)))
         return print_usage("--user %s: that is no name of a user", user);
     if (command_line_has(task->line, "system"))
         return task->path[0] ? print_usage("a file and --system together; choose one") : take_system(task);
     if (task->path[0])
-        return take_path(task, task->path);
+        return take_path(task);
     return user ? take_person(task, user)
                 : print_usage("which crontab? write a FILE, --user NAME or --system");
 }
@@ -244,10 +269,10 @@ static void tell_of_old(const struct task *task)
         return;
     if (!task->import.jobs[0].item->line)
         print_notice("run-parts goes on running these programs; after apply take the line that calls it out");
-    else if (strcmp(task->path, "-") == 0)
-        print_notice("cron goes on running these lines; after apply `katydid import crontab --user %s "
+    else if (task->is_copy)
+        print_notice("cron goes on running these lines; after apply `katydid import crontab %s "
                      "--disable-old` ends that",
-                     task->source.user ? task->source.user : "NAME");
+                     original_of(task).text);
     else
         print_notice(
             "cron goes on running these lines; after apply the same command with --disable-old ends that");
@@ -296,7 +321,8 @@ static void find_own_name(const struct command_line *line, char ret_name[NAME_RO
     free(directory);
 }
 
-// As it was typed, unless that is another way to a place where cron looks.
+// As it was typed, unless that is another way to a place where cron looks, or to programs,
+// whose jobs start elsewhere.
 static void find_path(struct task *task)
 {
     const char *typed = command_line_argument(task->line, 1);
@@ -306,7 +332,7 @@ static void find_path(struct task *task)
     snprintf(task->path, sizeof task->path, "%.*s", (int)size, typed ? typed : "");
     char *real = strcmp(task->path, "-") != 0 ? realpath(task->path, NULL) : NULL;
     if (real && crontab_place_of(task->path) == CRONTAB_PLACE_ELSEWHERE &&
-        crontab_place_of(real) != CRONTAB_PLACE_ELSEWHERE)
+        (crontab_place_of(real) != CRONTAB_PLACE_ELSEWHERE || part_expression(real)))
         snprintf(task->path, sizeof task->path, "%s", real);
     free(real);
 }
@@ -392,6 +418,11 @@ static int import_crontabs(const struct command_line *line)
         status = disables  ? import_old_disable(line, &task.import)
                  : enables ? import_old_enable(&task.import)
                            : print_result(&task);
+    if (task.switches && task.import.left_count)
+        print_notice("what is not carried over (%zu) stays as it is; --diff shows each with its reason",
+                     task.import.left_count);
+    if (task.switches && task.import.file_count && task.source.dialect->kind == CRONTAB_DIALECT_SUPERCRONIC)
+        print_notice("supercronic sees a change only after a restart or SIGUSR2, or with -inotify");
     crontab_import_deinit(&task.import);
     return status;
 }

@@ -36,12 +36,30 @@ static bool has_trigger(const struct definition *definition, const struct defini
     return false;
 }
 
-// Its name or its times may have been edited on the way, but not both.
-static bool is_heir(const struct definition *found, const struct definition *made)
+static bool is_same_text(const char *a, const char *b)
 {
-    bool is_alike = has_trigger(found, made->triggers) && strcmp(found->node, made->node) == 0;
-    return strcmp(command_of(found), command_of(made)) == 0 && strcmp(found->user, made->user) == 0 &&
-           (is_alike || strcmp(found->name, made->name) == 0);
+    return a && b ? strcmp(a, b) == 0 : a == b;
+}
+
+static bool has_variables(const struct definition *found, const struct definition *made)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < made->environment_count; i++)
+        for (size_t k = 0; k < found->environment_count; k++)
+            count += strcmp(made->environment[i].key, found->environment[k].key) == 0 &&
+                     strcmp(made->environment[i].value, found->environment[k].value) == 0;
+    return count == made->environment_count;
+}
+
+// How surely a job stands for a line; 0: not at all. Its name may have been edited on the way, or the rest
+// but for command and user; not both. The name counts less: it moves when a line is put in above.
+static int likeness(const struct definition *found, const struct definition *made)
+{
+    if (strcmp(command_of(found), command_of(made)) != 0 || strcmp(found->user, made->user) != 0)
+        return 0;
+    bool is_alike = has_trigger(found, made->triggers) && strcmp(found->node, made->node) == 0 &&
+                    is_same_text(found->standard_input, made->standard_input) && has_variables(found, made);
+    return 2 * is_alike + (strcmp(found->name, made->name) == 0);
 }
 
 static const char *trouble_of(const struct job_view *view)
@@ -51,17 +69,18 @@ static const char *trouble_of(const struct job_view *view)
     return view->row->paused ? "it is paused" : view->row->problem;
 }
 
-// A job stands for one line: that of its name before any other.
+// A job stands for one line.
 static int look_at(void *context, const struct job_view *view)
 {
     struct search *search = context;
-    const struct definition *found = &view->signed_.definition;
     struct heir *heir = NULL;
+    int best = 0;
     for (size_t i = 0; i < search->import->job_count; i++) {
-        const struct definition *made = &search->import->jobs[i].definition;
-        if (!search->heirs[i].name[0] && (!heir || strcmp(found->name, made->name) == 0) &&
-            is_heir(found, made))
+        int here = likeness(&view->signed_.definition, &search->import->jobs[i].definition);
+        if (!search->heirs[i].name[0] && here > best) {
             heir = &search->heirs[i];
+            best = here;
+        }
     }
     if (heir) {
         snprintf(heir->name, sizeof heir->name, "%s", name_short_job(view->job));
@@ -111,7 +130,7 @@ static int rewrite(const struct crontab_import_file *file, const struct search *
         buffer_add(&out, line.data + drops * mark, line.size - drops * mark);
         changed += adds || drops;
     }
-    int status = changed ? crontab_place_write(file->path, buffer_view(&out)) : COMMAND_DONE;
+    int status = changed ? crontab_place_write(file->path, file->text, buffer_view(&out)) : COMMAND_DONE;
     if (changed && status == COMMAND_DONE) {
         print_line("%s: %zu line%s switched %s", file->path, changed, changed == 1 ? "" : "s",
                    search ? "off" : "on again");

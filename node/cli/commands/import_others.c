@@ -27,8 +27,10 @@ static int take_anacron(const struct command_line *line, struct carried *carried
 {
     const char *path = command_line_argument(line, 1), *user = command_line_find(line, "user");
     if (!user)
-        user = path && strcmp(path, ANACRONTAB_PATH) != 0 ? place_user() : NULL;
-    return said(anacrontab_import(carried, path ? path : ANACRONTAB_PATH, user ? user : "root"));
+        user = path && strcmp(path, ANACRONTAB_PATH) != 0 ? place_user() : "root";
+    if (!user)
+        return print_usage("as root, say whose anacrontab this is: --user NAME");
+    return said(anacrontab_import(carried, path ? path : ANACRONTAB_PATH, user));
 }
 
 static int take_kubernetes(const struct command_line *line, struct carried *carried)

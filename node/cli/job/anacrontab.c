@@ -165,10 +165,11 @@ static void take_job(const struct reading *reading, struct carried_job *job, con
         set_habits(reading, job);
     }
     bool is_root = strcmp(reading->user, "root") == 0;
-    (void)carried_end(
-        reading->carried, job,
-        wording_format(job->arena, "%s%sanacron.%s", is_root ? "" : reading->user, is_root ? "" : ".", name),
-        why);
+    (void)carried_end(reading->carried, job,
+                      wording_format(job->arena, "%s%sanacron.%s",
+                                     is_root ? "" : wording_name(job->arena, reading->user, false),
+                                     is_root ? "" : ".", name),
+                      why);
 }
 
 static void take_line(struct reading *reading, const char *source, const char *line)

@@ -114,7 +114,7 @@ const char *carried_add_trigger(struct carried_job *job, struct definition_trigg
 
 const char *carried_set_user(struct carried_job *job, const char *user)
 {
-    if (!name_is_valid(bytes_of_text(user)))
+    if (!name_is_user(bytes_of_text(user)))
         return wording_format(job->arena, "a job cannot have the user %s", user);
     if (job->machine->is_here && !getpwnam(user))
         return wording_format(job->arena, "there is no user %s on this machine", user);
@@ -204,11 +204,8 @@ static bool is_given(const struct carried *carried, const char *name)
 static void give_name(struct carried *carried, const char *hint, char ret_name[NAME_ROOM])
 {
     const char *whole = wording_format(&carried->arena, "%s.%s", carried->machine.name, hint);
-    char plain[NAME_ROOM];
-    bool is_cut = snprintf(plain, sizeof plain, "%s", whole) >= NAME_ROOM;
-    for (char *c = plain; *c; c++)
-        *c = ascii_is_letter(*c) || ascii_is_digit(*c) || strchr("._-", *c) ? *c : '-';
-    memcpy(ret_name, plain, sizeof plain);
+    const char *plain = wording_name(&carried->arena, whole, true);
+    bool is_cut = snprintf(ret_name, NAME_ROOM, "%s", plain) >= NAME_ROOM;
     for (struct hash hash = hash_tagged("katydid-import-name-1", bytes_of_text(whole));
          is_cut || is_given(carried, ret_name); is_cut = false) {
         snprintf(ret_name, NAME_ROOM, "%.54s-%02x%02x%02x%02x", plain, hash.b[0], hash.b[1], hash.b[2],
@@ -235,20 +232,6 @@ static void complete(struct carried_job *job)
     definition->note = definition->note && *definition->note ? definition->note : NULL;
 }
 
-// Only what a codec takes can be printed.
-static bool can_be_printed(const struct definition *definition)
-{
-    struct buffer body = {0};
-    struct arena arena = {0};
-    struct definition signed_ = *definition, again;
-    signed_.life = signed_.version = 1;
-    definition_encode(&signed_, &body);
-    bool is_fine = definition_decode(buffer_view(&body), &arena, &again) == 0;
-    buffer_deinit(&body);
-    arena_deinit(&arena);
-    return is_fine;
-}
-
 // NULL, or what `apply` would say of it.
 static const char *find_fault(const struct carried_job *job)
 {
@@ -256,7 +239,7 @@ static const char *find_fault(const struct carried_job *job)
     struct job_file_error error = {0};
     struct job_set set = {0};
     struct buffer file = {0};
-    if (!can_be_printed(&job->definition))
+    if (!job_yaml_can_print(&job->definition))
         return "it does not fit a job: too long, not UTF-8, or with a name, zone or path that a job cannot "
                "have";
     buffer_add_text(&file, "katydid: 1\njobs:\n");

@@ -143,11 +143,12 @@ static void set_policies(struct carried_job *job, const struct job_file_node *sp
 
 // ---- the container ----
 
-// $(NAME) is a variable that is set; $$ is a dollar.
+// $(NAME) is a variable that is set; $$ is a dollar. Variables can double each other: it ends where no job
+// could hold it.
 static const char *expand(struct carried_job *job, const char *text)
 {
     struct buffer out = {0};
-    while (*text) {
+    while (*text && out.size <= LIMIT_DEFINITION_SIZE_MAX) {
         size_t size = wording_begins(text, "$(") ? strcspn(text + 2, ")") : 0;
         const char *value = size && text[2 + size]
                                 ? carried_find_variable(job, wording_trim(job->arena, text + 2, size))

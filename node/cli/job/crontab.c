@@ -274,9 +274,7 @@ static bool read_user(struct scan *scan)
 {
     const char *start = scan->at, *user = take_word(scan);
     size_t size = is(scan, CRONTAB_DIALECT_BSD) ? strcspn(user, ":/") : strlen(user);
-    if (*user == '_' && name_is_valid(bytes_of(user + 1, size - 1)))
-        return leave(scan, start, "the user of a job begins with a letter or a digit");
-    if (!name_is_valid(bytes_of(user, size)))
+    if (!name_is_user(bytes_of(user, size)))
         return refuse(scan, start,
                       *user ? "no name of a user stands before the command"
                             : "the user and the command are missing");

@@ -1,6 +1,5 @@
 #include "node/cli/job/crontab_import.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -11,6 +10,7 @@
 #include "node/cli/job/crontab_name.h"
 #include "node/cli/job/job_yaml.h"
 #include "node/cli/job/run_parts.h"
+#include "node/cli/job/wording.h"
 #include "node/cli/job/yaml_writer.h"
 #include "node/cli/output/print.h"
 #include "node/core/calendar/trigger_error.h"
@@ -21,6 +21,8 @@ enum {
     LINE_SHOWN_MAX = 500, // of a line, in bytes
     SENTENCE_ROOM = 1024,
     MARK_SIZE = 5, // "-3fa2"
+    ROUND_COUNT_MAX = 100,
+    LINE_COUNT_MAX = 10000, // as crontab(1) of Debian has it
 };
 
 struct reading { // of one crontab
@@ -124,29 +126,35 @@ static bool is_given(const struct crontab_import *import, const char *name)
     return false;
 }
 
-// free() it.
-static char *whole_name(const struct crontab_job_source *source, const char *program)
+// What follows the machine in the name. A user chooses the program alone, and so never the name of another's
+// job.
+static const char *hint_of(const struct reading *reading, const char *program)
 {
-    const char *slash = strrchr(source->path, '/'), *file = slash ? slash + 1 : source->path;
-    if (source->user || strcmp(file, "crontab") == 0 || strcmp(file, "-") == 0)
-        return print_new("%s.%s.%s", source->machine, source->user ? source->user : "etc", program);
-    char *name = strncmp(program, file, strlen(file)) == 0
-                     ? print_new("%s.%s", source->machine, program)
-                     : print_new("%s.%s-%s", source->machine, file, program);
-    for (char *c = name; *c; c++)
-        *c = (unsigned char)*c < 0x80 && (isalnum((unsigned char)*c) || strchr("._", *c)) ? *c : '-';
-    return name;
+    struct arena *arena = &reading->import->arena;
+    const char *path = reading->source->path, *user = reading->source->user;
+    const char *file = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
+    if (!reading->item->line) // cron.daily and cron.weekly have programs of the same name
+        return wording_format(arena, "%s.%s.%s", wording_name(arena, user, false),
+                              reading->item->expression + 1, file);
+    if (user || wording_is_among(file, "crontab -"))
+        return wording_format(arena, "%s.%s", user ? wording_name(arena, user, false) : "etc", program);
+    return wording_begins(program, file) ? program : wording_format(arena, "%s-%s", file, program);
 }
 
-static void give_name(const struct reading *reading, const char *command, char ret_name[NAME_ROOM])
+// False: too many lines are like this one.
+static bool give_name(const struct reading *reading, const char *command, char ret_name[NAME_ROOM])
 {
     const struct crontab_item *item = reading->item;
+    struct arena *arena = &reading->import->arena;
     char program[NAME_ROOM];
     crontab_name(command, program, sizeof program);
-    char *whole = whole_name(reading->source, program);
+    const char *whole = wording_format(arena, "%s.%s", reading->source->machine,
+                                       wording_name(arena, hint_of(reading, program), true));
     bool is_cut = snprintf(ret_name, NAME_ROOM, "%s", whole) >= NAME_ROOM;
     // The command alone tells most apart; then a line keeps its name when its times change.
     for (size_t round = 0; is_cut || is_given(reading->import, ret_name); round++, is_cut = false) {
+        if (round == ROUND_COUNT_MAX)
+            return false;
         char *seed = print_new("%s %s %s %zu", whole, item->command,
                                round && item->expression ? item->expression : "", round);
         const struct hash hash = hash_tagged("katydid-import-name-1", bytes_of_text(seed));
@@ -154,7 +162,7 @@ static void give_name(const struct reading *reading, const char *command, char r
                  hash.b[1]);
         free(seed);
     }
-    free(whole);
+    return true;
 }
 
 // ---- jobs ----
@@ -198,12 +206,12 @@ static void take_job(const struct reading *reading)
     struct crontab_import_job job = {.path = reading->source->path, .item = item};
     char folder[RUN_PARTS_PATH_ROOM];
     const char *why = crontab_job_make(reading->source, item, &import->arena, &job.definition);
-    if (why) {
-        leave(reading, why);
+    bool has_folder = item->line && run_parts_folder(item->command, folder);
+    if (why || !give_name(reading, has_folder ? folder : item->command, job.definition.name)) {
+        leave(reading,
+              why ? why : "a hundred lines before it are the same; one job can run them as `shards`");
         return;
     }
-    bool has_folder = item->line && run_parts_folder(item->command, folder);
-    give_name(reading, has_folder ? folder : item->command, job.definition.name);
     map_line(reading, print_format("job %s", job.definition.name).text);
     if (item->note)
         note_line(reading, item->note);
@@ -319,11 +327,24 @@ static struct crontab_job_source keep_source(struct crontab_import *import,
     return kept;
 }
 
+// What is larger was not read to its end, and must not be written back.
+static bool is_too_large(struct bytes text)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < text.size; i++)
+        count += text.data[i] == '\n';
+    return text.size > LIMIT_JOB_FILE_SIZE_MAX || count > LINE_COUNT_MAX;
+}
+
 void crontab_import_text(struct crontab_import *import, const struct crontab_job_source *source,
                          struct bytes text)
 {
     const struct crontab_job_source kept = keep_source(import, source);
     struct crontab crontab;
+    if (is_too_large(text)) {
+        crontab_import_leave(import, kept.path, "it is larger than 1 MiB or 10,000 lines; cut it in parts");
+        return;
+    }
     uint8_t *copy = arena_take(&import->arena, text.size + 1, 1);
     if (text.size)
         memcpy(copy, text.data, text.size);
@@ -342,7 +363,9 @@ void crontab_import_part(struct crontab_import *import, const struct crontab_job
 {
     const struct crontab_job_source kept = keep_source(import, source);
     struct crontab_item *item = arena_take(&import->arena, 1, sizeof *item);
-    *item = (struct crontab_item){
-        .kind = CRONTAB_JOB, .text = kept.path, .expression = expression, .command = kept.path};
+    *item = (struct crontab_item){.kind = CRONTAB_JOB,
+                                  .text = kept.path,
+                                  .expression = expression,
+                                  .command = wording_quote(&import->arena, kept.path)};
     take_item(&(struct reading){import, &kept, item}, false);
 }

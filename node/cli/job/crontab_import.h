@@ -7,6 +7,7 @@
 //   nas.ops.backup           of the user ops
 //   nas.etc.cron.daily       of /etc/crontab
 //   nas.php-sessionclean     of /etc/cron.d/php
+//   nas.root.daily.man-db    of /etc/cron.daily
 // A second one of that name gets a few digits made of its line, which stay when other lines come and go.
 #ifndef NODE_CLI_JOB_CRONTAB_IMPORT_H
 #define NODE_CLI_JOB_CRONTAB_IMPORT_H

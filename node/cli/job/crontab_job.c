@@ -2,29 +2,23 @@
 
 #include <glob.h>
 #include <pwd.h>
+#include <shadow.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "node/cli/job/job_value.h"
+#include "node/cli/job/job_yaml.h"
+#include "node/cli/job/wording.h"
 #include "node/cli/job/zone_file.h"
 #include "node/core/calendar/cron.h"
-#include "node/io/file.h"
+#include "node/io/clock.h"
 
 enum {
-    SESSION_SIZE_MAX = 64 * 1024,
     DELAY_MINUTES_MAX = 24 * 60,
     DAY_S = 24 * 3600,
 };
-
-PRINTF_LIKE(2, 3) static const char *say(struct arena *arena, const char *format, ...)
-{
-    char text[ZONE_FILE_WHY_ROOM + 128];
-    FORMAT_TEXT(text, format);
-    name_trim(text);
-    return arena_text(arena, bytes_of_text(text));
-}
 
 // ---- the environment ----
 
@@ -36,20 +30,12 @@ static const struct crontab_setting *set(struct arena *arena, const struct cront
     return setting;
 }
 
-// The caller's to deinit; "" where it cannot be read.
-static char *load_text(const char *path, struct buffer *text)
-{
-    (void)file_load(path, SESSION_SIZE_MAX, text);
-    buffer_add_u8(text, 0);
-    return (char *)text->data;
-}
-
 // Source: pam_env(8). The daemon sets HOME and SHELL itself, afterwards.
 static const struct crontab_setting *read_variables(const char *path, struct arena *arena,
                                                     const struct crontab_setting *settings)
 {
     struct buffer text = {0};
-    for (char *rest = load_text(path, &text), *line; (line = strsep(&rest, "\n"));) {
+    for (char *rest = wording_load(path, &text), *line; (line = strsep(&rest, "\n"));) {
         line += strspn(line, " \t");
         line += name_fits("export *", line) ? strlen("export ") : 0;
         line[strcspn(line, "#")] = '\0';
@@ -71,11 +57,18 @@ static bool has_pam(const struct crontab_dialect *dialect)
            (dialect->kind == CRONTAB_DIALECT_CRONIE && access("/etc/pam.d/crond", F_OK) == 0);
 }
 
+// As of somebody who has left. Only root can tell. Source: pam_unix(8), shadow(5).
+static bool has_expired(const char *user)
+{
+    const struct spwd *entry = getspnam(user);
+    return entry && entry->sp_expire >= 0 && entry->sp_expire <= clock_wall_ms() / 1000 / DAY_S;
+}
+
 // Ubuntu starts its cron with -P: commands get the PATH of the session.
 static bool leaves_path(void)
 {
     struct buffer text = {0};
-    bool does = strstr(load_text("/lib/systemd/system/cron.service", &text), "/cron -f -P") != NULL;
+    bool does = strstr(wording_load("/lib/systemd/system/cron.service", &text), "/cron -f -P") != NULL;
     buffer_deinit(&text);
     return does;
 }
@@ -99,7 +92,7 @@ static bool says_something(const char *path)
 {
     struct buffer text = {0};
     bool does = false;
-    for (char *rest = load_text(path, &text), *line; !does && (line = strsep(&rest, "\n"));)
+    for (char *rest = wording_load(path, &text), *line; !does && (line = strsep(&rest, "\n"));)
         does = strcspn(line, "#") > strspn(line, " \t");
     buffer_deinit(&text);
     return does;
@@ -252,21 +245,6 @@ static void set_trigger(const struct crontab_job_source *source, const struct cr
     }
 }
 
-// A definition that no codec would take is not written down as a job.
-static bool fits(const struct definition *definition)
-{
-    struct buffer body = {0};
-    struct arena arena = {0};
-    struct definition signed_ = *definition, again;
-    signed_.life = signed_.version = 1;
-    definition_encode(&signed_, &body);
-    bool is_fine = body.size < LIMIT_DEFINITION_SIZE_MAX - 1024 &&
-                   definition_decode(buffer_view(&body), &arena, &again) == 0;
-    buffer_deinit(&body);
-    arena_deinit(&arena);
-    return is_fine;
-}
-
 static struct definition new_job(const struct crontab_job_source *source, const struct crontab_item *item)
 {
     const char *zone = source->dialect->has_zone ? crontab_setting(item, "CRON_TZ") : NULL;
@@ -295,14 +273,17 @@ const char *crontab_job_make(const struct crontab_job_source *source, const stru
     struct zone_file zone;
     char why[ZONE_FILE_WHY_ROOM];
     if (source->is_here && !getpwnam(definition.user))
-        return say(arena, "there is no user %s on this machine", definition.user);
+        return wording_format(arena, "there is no user %s on this machine", definition.user);
+    if (source->is_here && has_pam(source->dialect) && has_expired(definition.user))
+        return wording_format(arena, "the account of %s has expired, so cron runs nothing of it",
+                              definition.user);
     if (definition.zone != source->zone && !zone_file_open(definition.zone, &zone, why))
-        return say(arena, "CRON_TZ=%.60s: %s", definition.zone, why);
+        return wording_format(arena, "CRON_TZ=%.60s: %s", definition.zone, why);
     set_trigger(source, item, arena, &definition);
     set_command(item, arena, &definition);
     if (!set_environment(source, item, arena, &definition))
         return "more variables are set for it than a job may have";
-    if (!fits(&definition))
+    if (!job_yaml_can_print(&definition))
         return "it does not fit a job: too long, or its shell is missing";
     *ret = definition;
     return NULL;

@@ -7,10 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "node/cli/job/job_set.h"
+#include "node/cli/job/wording.h"
 #include "node/cli/output/print.h"
+#include "node/io/clock.h"
 #include "node/io/file.h"
 
 // Alpine and OpenWrt, Debian, SUSE, and last, for the two before lie in it, Red Hat and Arch.
@@ -55,6 +58,12 @@ static const char *why_not_of_person(const struct crontab_dialect *dialect, cons
     return NULL;
 }
 
+static bool is_link(const char *path)
+{
+    struct stat status;
+    return lstat(path, &status) == 0 && S_ISLNK(status.st_mode);
+}
+
 const char *crontab_place_why_ignored(const struct crontab_dialect *dialect, const char *path)
 {
     enum crontab_place_kind kind = crontab_place_of(path);
@@ -65,6 +74,8 @@ const char *crontab_place_why_ignored(const struct crontab_dialect *dialect, con
     const char *name = strrchr(path, '/') + 1;
     if (status.st_nlink != 1 && dialect->kind != CRONTAB_DIALECT_BUSYBOX)
         return "cron ignores files that have a second name, so it never ran";
+    if (kind == CRONTAB_PLACE_OF_PERSON && dialect->kind == CRONTAB_DIALECT_DEBIAN && is_link(path))
+        return "cron follows no link there, so it never ran";
     if (kind == CRONTAB_PLACE_OF_PERSON)
         return why_not_of_person(dialect, name, &status);
     if (dialect->kind == CRONTAB_DIALECT_BUSYBOX)
@@ -85,39 +96,94 @@ int crontab_place_read(const char *path, struct buffer *ret_text)
     return (program && pclose(program) != 0) || error ? print_failure("`%s` failed", path) : COMMAND_DONE;
 }
 
-static int write_own(struct bytes text)
+// ---- changing one ----
+
+enum { CHANGED = -1 }; // beside errno
+
+static int write_own(struct bytes before, struct bytes text)
 {
+    struct buffer now = {0};
+    int status = crontab_place_read(CRONTAB_PLACE_OWN, &now);
+    bool is_same = bytes_equal(buffer_view(&now), before);
+    buffer_deinit(&now);
+    if (status != COMMAND_DONE || !is_same)
+        return status != COMMAND_DONE ? status : print_failure("your crontab was edited just now; try again");
     FILE *program = popen("crontab -", "we");
     bool is_written = program && fwrite(text.data, 1, text.size, program) == text.size;
     return program && pclose(program) == 0 && is_written ? COMMAND_DONE : print_failure("`crontab -` failed");
 }
 
-// 0 or an errno. No daemon reads a file whose name begins with a dot.
-static int replace(const char *path, struct bytes text)
+static bool holds(int file, struct bytes text)
 {
-    struct stat old;
-    char *fresh = print_new("%.*s/.katydid-XXXXXX", (int)(strrchr(path, '/') - path), path);
-    int file = stat(path, &old) == 0 ? mkostemp(fresh, O_CLOEXEC) : -1;
-    errno = file < 0 ? errno : ENOSPC; // a write that comes short sets none
-    bool is_done = file >= 0 && write(file, text.data, text.size) == (ssize_t)text.size &&
-                   fchown(file, old.st_uid, old.st_gid) == 0 && fchmod(file, old.st_mode & 07777) == 0 &&
-                   fsync(file) == 0 && rename(fresh, path) == 0;
+    struct buffer now = {0};
+    bool does = file_read(file, text.size, &now) == 0 && bytes_equal(buffer_view(&now), text);
+    buffer_deinit(&now);
+    return does;
+}
+
+// Access lists, and the label without which cron under SELinux runs nothing of a file. Those that are about
+// the content (IMA, EVM) the kernel makes anew or refuses.
+static bool copy_attributes(int from, int to)
+{
+    char names[4096], value[4096];
+    ssize_t size = flistxattr(from, names, sizeof names);
+    for (const char *name = names; name - names < size; name += strlen(name) + 1) {
+        if (wording_is_among(name, "security.ima security.evm"))
+            continue;
+        ssize_t length = fgetxattr(from, name, value, sizeof value);
+        if (length < 0 || (fsetxattr(to, name, value, (size_t)length, 0) != 0 && errno != ENOTSUP))
+            return false;
+    }
+    return size >= 0 || errno == ENOTSUP;
+}
+
+// 0 or an errno. No daemon reads a file whose name begins with a dot.
+static int put_in_place(int folder, const char *name, int old, struct bytes text)
+{
+    struct stat status;
+    uint8_t mark[8];
+    clock_entropy(mark, sizeof mark);
+    const struct print_text fresh = print_format(".katydid-%s", print_hex(mark, sizeof mark).text);
+    int file = openat(folder, fresh.text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (file < 0)
+        return errno;
+    errno = ENOSPC; // a write that comes short sets none
+    bool is_done = write(file, text.data, text.size) == (ssize_t)text.size && fstat(old, &status) == 0 &&
+                   copy_attributes(old, file) && fchown(file, status.st_uid, status.st_gid) == 0 &&
+                   fchmod(file, status.st_mode & 07777) == 0 && fsync(file) == 0 &&
+                   renameat(folder, fresh.text, folder, name) == 0;
     int error = is_done ? 0 : errno;
-    if (file >= 0)
-        close(file);
-    if (file >= 0 && error)
-        unlink(fresh);
-    free(fresh);
+    close(file);
+    (void)(is_done ? fsync(folder) : unlinkat(folder, fresh.text, 0));
     return error;
 }
 
-int crontab_place_write(const char *path, struct bytes text)
+// 0, CHANGED or an errno. Whoever owns a folder on the way may have put a link there since the text was read:
+// so all goes by one descriptor, and only a file that holds this very text is replaced.
+static int replace(char *real, struct bytes before, struct bytes text)
+{
+    char *name = strrchr(real, '/');
+    *name++ = '\0';
+    int folder = open(*real ? real : "/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0)
+        return errno;
+    int old = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    int error = old < 0 ? errno : holds(old, before) ? put_in_place(folder, name, old, text) : CHANGED;
+    if (old >= 0)
+        close(old);
+    close(folder);
+    return error;
+}
+
+int crontab_place_write(const char *path, struct bytes before, struct bytes text)
 {
     if (strcmp(path, CRONTAB_PLACE_OWN) == 0)
-        return write_own(text);
+        return write_own(before, text);
     char *real = realpath(path, NULL);
-    int error = real ? replace(real, text) : errno;
+    int error = real ? replace(real, before, text) : errno;
     free(real);
+    if (error == CHANGED)
+        return print_failure("%s was edited just now, and is left so; try again", path);
     return error ? print_failure("%s cannot be changed and is as it was: %s", path, strerror(error))
                  : COMMAND_DONE;
 }

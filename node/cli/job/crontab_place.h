@@ -15,7 +15,7 @@ enum crontab_place_kind {
     CRONTAB_PLACE_OF_PERSON, // it is called like its user
 };
 
-// Of a file, or for a folder of the files in it. `path` is from / on.
+// Of a file; a folder counts like the files in it. `path` is from / on.
 enum crontab_place_kind crontab_place_of(const char *path);
 // The folder in which this machine keeps the crontabs of persons; NULL: there is none.
 const char *crontab_place_spool(void);
@@ -23,8 +23,9 @@ const char *crontab_place_spool(void);
 const char *crontab_place_why_ignored(const struct crontab_dialect *dialect, const char *path);
 
 // Both give a command_status, said on stderr. "-" is read from standard input. A file is replaced whole or
-// not at all, and keeps owner and mode; daemons notice that by themselves.
+// not at all, only while it holds `before`, and keeps owner, mode and attributes. All daemons but supercronic
+// notice that by themselves.
 int crontab_place_read(const char *path, struct buffer *ret_text) WARN_UNUSED;
-int crontab_place_write(const char *path, struct bytes text) WARN_UNUSED;
+int crontab_place_write(const char *path, struct bytes before, struct bytes text) WARN_UNUSED;
 
 #endif

@@ -111,6 +111,18 @@ static bool read_list(struct job_reading *reading, const struct job_plain *plain
                               node->text, (unsigned)plain->most);
 }
 
+static bool read_user(struct job_reading *reading, const struct job_file_node *node, char ret_user[NAME_ROOM])
+{
+    const char *text;
+    if (!job_value_text(&reading->value, node, LIMIT_TEXT_SIZE_MAX, &text))
+        return false;
+    if (!name_is_user(bytes_of_text(text)))
+        return job_reading_refuse(reading, node, "`%.70s` is no name of a user; write it as `id -un` does",
+                                  text);
+    memcpy(ret_user, text, strlen(text) + 1);
+    return true;
+}
+
 bool job_plain_read(struct job_reading *reading, const struct job_plain *plain,
                     const struct job_file_node *node)
 {
@@ -122,6 +134,8 @@ bool job_plain_read(struct job_reading *reading, const struct job_plain *plain,
         return job_value_size(&reading->value, node, plain->most, out);
     case JOB_PLAIN_NAME:
         return job_value_name(&reading->value, node, out);
+    case JOB_PLAIN_USER:
+        return read_user(reading, node, out);
     case JOB_PLAIN_TEXT:
         return job_value_text(&reading->value, node, LIMIT_TEXT_SIZE_MAX, out);
     case JOB_PLAIN_PATH:
@@ -191,6 +205,7 @@ static void print_one(struct buffer *out, const struct job_plain *plain, const v
         yaml_writer_text(out, plain->key, text);
         break;
     case JOB_PLAIN_NAME:
+    case JOB_PLAIN_USER:
         yaml_writer_text(out, plain->key, in);
         break;
     case JOB_PLAIN_WORD:

@@ -9,6 +9,7 @@ enum job_plain_kind { // as proto/definition_options.h says
     JOB_PLAIN_SPAN,
     JOB_PLAIN_SIZE,
     JOB_PLAIN_NAME,
+    JOB_PLAIN_USER,
     JOB_PLAIN_TEXT,
     JOB_PLAIN_PATH,
     JOB_PLAIN_WORD,

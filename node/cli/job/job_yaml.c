@@ -336,6 +336,20 @@ static void add_keep(struct buffer *out, const struct definition *definition)
     buffer_add_text(out, "}\n");
 }
 
+bool job_yaml_can_print(const struct definition *definition)
+{
+    struct buffer body = {0};
+    struct arena arena = {0};
+    struct definition signed_ = *definition, again;
+    signed_.life = signed_.version = 1;
+    definition_encode(&signed_, &body);
+    bool is_fine = body.size < LIMIT_DEFINITION_SIZE_MAX - 1024 &&
+                   definition_decode(buffer_view(&body), &arena, &again) == 0;
+    buffer_deinit(&body);
+    arena_deinit(&arena);
+    return is_fine;
+}
+
 void job_yaml_print(const struct definition *definition, const char *name, struct buffer *out)
 {
     buffer_add_text(out, "  ");

@@ -4,6 +4,8 @@
 
 #include "proto/definition.h"
 
+// Only what a codec takes, and with room for what signing adds.
+bool job_yaml_can_print(const struct definition *definition);
 // Appends "name:" and the keys below it, indented by two blanks. `name` is as it shall stand there.
 void job_yaml_print(const struct definition *definition, const char *name, struct buffer *out);
 // The same of a signed job, without the anchors of `every` that nobody wrote: applied where the job is, it

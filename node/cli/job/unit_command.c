@@ -27,6 +27,7 @@ struct script {
     bool has_files;     // of variables: then none is known now
     struct line *lines; // owned
     size_t count, capacity;
+    size_t size_bytes; // of the lines that are read
 };
 
 // ---- variables ----
@@ -44,8 +45,9 @@ static bool is_name(const char *text, size_t size)
 // `plain`: NULL if only the shell can say it.
 static void add_word(struct line *line, const char *plain, const char *for_shell)
 {
-    if (line->count == COUNT_OF(line->words)) {
-        line->problem = "it has more arguments than a job may have";
+    if (line->count == COUNT_OF(line->words) ||
+        line->shell.size + strlen(for_shell) > LIMIT_DEFINITION_SIZE_MAX) {
+        line->problem = "it has more or longer arguments than a job may have";
         return;
     }
     buffer_add_text(&line->shell, line->count ? " " : "");
@@ -68,7 +70,7 @@ static void add_joined(const struct script *script, struct line *line, const cha
     struct arena *arena = script->arena;
     struct buffer known = {0};
     const char *before = ""; // for the shell, up to the last variable that is not known
-    while (*word) {
+    while (*word && known.size + strlen(before) <= LIMIT_DEFINITION_SIZE_MAX) { // else it is refused
         size_t size = wording_begins(word, "${") ? strcspn(word + 2, "}") : 0;
         if (!size || !word[2 + size] || !is_name(word + 2, size)) {
             buffer_add_u8(&known, (uint8_t)*word);
@@ -143,6 +145,8 @@ static const char *read_lines(struct script *script, const char *key)
             struct line *line = APPEND(script->lines, script->count, script->capacity);
             *line = (struct line){.key = key, .prefixes = ""};
             read_line(script, line, &text);
+            if ((script->size_bytes += line->shell.size) > LIMIT_DEFINITION_SIZE_MAX)
+                return "its command lines are longer than those of a job may be";
             if (line->problem || !line->count)
                 return wording_format(script->arena, "%s=%s: %s", key, setting->value,
                                       line->problem ? line->problem : "a command is missing");
@@ -170,7 +174,8 @@ static void add_line(const struct script *script, const struct line *line, const
                      struct buffer *out)
 {
     if (user && !wants_root(script, line))
-        buffer_add_text(out, wording_format(script->arena, "runuser -p -u %s -- ", user));
+        buffer_add_text(
+            out, wording_format(script->arena, "runuser -p -u %s -- ", wording_quote(script->arena, user)));
     else if (is_shells_own(line->words[0]))
         buffer_add_text(out, "env ");
     buffer_add(out, line->shell.data, line->shell.size);

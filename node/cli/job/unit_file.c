@@ -15,6 +15,8 @@
 
 enum { LINE_COUNT_MAX = 2000 }; // that say something; the longest of Debian have a hundred
 
+static const char NAME_LETTERS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789:_.@-\\";
+
 // ---- where units lie ----
 
 static void add_folders(struct unit_file_manager *manager, const char *list)
@@ -169,6 +171,9 @@ static const char *take_line(struct arena *arena, const char **text)
 static const char *read_file(struct unit_file *unit, const char *path)
 {
     struct arena *arena = unit->manager->arena;
+    struct stat status;
+    if (stat(path, &status) == 0 && !S_ISREG(status.st_mode)) // a pipe would never end
+        return S_ISCHR(status.st_mode) ? NULL : wording_format(arena, "%s: it is no file", path);
     const char *text, *section = "", *why = wording_read_file(arena, path, &text);
     if (why)
         return wording_format(arena, "%s: %s", path, why);
@@ -177,6 +182,8 @@ static const char *read_file(struct unit_file *unit, const char *path)
         const char *line = take_line(arena, &text);
         if (count == LINE_COUNT_MAX)
             return wording_format(arena, "%s: more than %d lines", path, LINE_COUNT_MAX);
+        if ((unit->size_bytes += strlen(line)) > LIMIT_DEFINITION_SIZE_MAX)
+            return wording_format(arena, "%s: the unit says more than a job can hold", path);
         if (*line == '[')
             section = wording_trim(arena, line + 1, strcspn(line + 1, "]"));
         else
@@ -242,7 +249,7 @@ const char *unit_file_load(const struct unit_file_manager *manager, const char *
     struct stat status;
     const char *type = strrchr(name, '.');
     *ret = (struct unit_file){.manager = manager, .name = name};
-    if (!type || type == name || strchr(name, '/') || strchr(type, '@'))
+    if (!type || type == name || name[strspn(name, NAME_LETTERS)] || strchr(type, '@'))
         return wording_format(manager->arena, "%s is no name of a unit", name);
     ret->path = find_path(manager, name);
     if (!ret->path)

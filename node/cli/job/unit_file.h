@@ -30,6 +30,7 @@ struct unit_file {
     const struct unit_file_manager *manager; // borrowed
     const char *name;                        // "backup@home.timer"
     const char *path;
+    size_t size_bytes; // of all its files, without comments
     struct unit_file_setting
         *settings; // in the order in which they count, less those that an empty value took back
 };

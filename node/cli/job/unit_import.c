@@ -1,6 +1,7 @@
 #include "node/cli/job/unit_import.h"
 
 #include <errno.h>
+#include <grp.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
@@ -54,6 +55,15 @@ static void choose_file(void *context, const char *path)
     get_timer(context, strrchr(path, '/') + 1)->is_chosen = true;
 }
 
+// By its folder: the file itself is often a link to elsewhere.
+static bool is_of_user(struct arena *arena, const char *folder)
+{
+    char *real = realpath(folder, NULL);
+    bool is = real && strstr(wording_format(arena, "%s/", real), "/systemd/user/");
+    free(real);
+    return is;
+}
+
 // Files are looked for beside each other first.
 static const char *choose_path(struct search *search, const char *what)
 {
@@ -70,6 +80,9 @@ static const char *choose_path(struct search *search, const char *what)
     const char *folder = S_ISDIR(status.st_mode)
                              ? path
                              : wording_format(arena, "%.*s", (int)(strrchr(path, '/') - path), path);
+    if (!search->manager.user && is_of_user(arena, folder))
+        return wording_format(
+            arena, "%s is of a user's systemd, and would run as root; say whose: --user NAME", what);
     const struct unit_file_manager alone = {.arena = arena, .folders = {folder}, .folder_count = 1};
     if (S_ISDIR(status.st_mode))
         unit_file_each(&alone, "*.timer", choose_file, search);
@@ -173,7 +186,8 @@ static void take_timer(struct search *search, const struct timer *timer)
     struct carried_job job = carried_begin(search->carried, timer->name);
     bool is_elsewhere = job.machine->node && !job.machine->is_here; // what is enabled there is not known
     const char *user = search->manager.user;
-    const char *hint = wording_format(arena, "%s%stimer.%s", user ? user : "", user ? "." : "", stem);
+    const char *hint = wording_format(arena, "%s%stimer.%s", user ? wording_name(arena, user, false) : "",
+                                      user ? "." : "", stem);
     if (carried_end(search->carried, &job, hint, make_job(search, timer, stem, &job)) &&
         (timer->link || is_elsewhere))
         buffer_add_text(timer->is_by_package ? &search->to_mask : &search->to_disable,
@@ -184,13 +198,13 @@ static void take_timer(struct search *search, const struct timer *timer)
 
 static void tell_off(struct search *search, const char *verb, const char *undo, struct buffer *names)
 {
-    const char *list = wording_of(search->manager.arena, names),
-               *whose = search->manager.user ? " --user" : "";
+    const char *list = wording_of(search->manager.arena, names), *user = search->manager.user;
     if (*list)
         carried_advise(
             search->carried,
-            "after apply, switch the old timers off or they run twice (undo: %s): systemctl%s %s --now%s",
-            undo, whose, verb, list);
+            "after apply, switch the old timers off%s%s or they run twice (undo: %s): systemctl%s %s --now%s",
+            user ? ", logged in as " : "", user ? wording_format(search->manager.arena, "%s,", user) : "",
+            undo, user ? " --user" : "", verb, list);
 }
 
 static int compare_timers(const void *a, const void *b)
@@ -198,15 +212,12 @@ static int compare_timers(const void *a, const void *b)
     return strcmp(((const struct timer *)a)->name, ((const struct timer *)b)->name);
 }
 
-const char *unit_import_timers(struct carried *carried, const struct unit_import *import, const char *what)
+static const char *take_timers(struct carried *carried, const struct unit_import *import, const char *home,
+                               const char *what)
 {
-    const struct passwd *entry = import->user ? getpwnam(import->user) : NULL;
     struct search search = {.carried = carried,
-                            .manager = {.arena = &carried->arena, .user = import->user},
+                            .manager = {.arena = &carried->arena, .user = import->user, .home = home},
                             .may_delegate = carried->machine.is_here && !import->user && !import->is_direct};
-    if (import->user && !entry)
-        return wording_format(&carried->arena, "there is no user %s on this machine", import->user);
-    search.manager.home = entry ? wording_format(&carried->arena, "%s", entry->pw_dir) : NULL;
     unit_file_set_folders(&search.manager, NULL);
     const char *why = choose(&search, what);
     if (search.count)
@@ -222,4 +233,25 @@ const char *unit_import_timers(struct carried *carried, const struct unit_import
     tell_off(&search, "mask", "unmask, then start", &search.to_mask);
     free(search.timers);
     return why;
+}
+
+// Root reads as the user: a link among the user's units may lead to a file with secrets, which the job would
+// then hand over.
+const char *unit_import_timers(struct carried *carried, const struct unit_import *import, const char *what)
+{
+    const struct passwd *entry = import->user ? getpwnam(import->user) : NULL;
+    if (import->user && !entry)
+        return wording_format(&carried->arena, "there is no user %s on this machine", import->user);
+    const char *home = entry ? wording_format(&carried->arena, "%s", entry->pw_dir) : NULL;
+    if (!entry || geteuid() != 0 || entry->pw_uid == 0)
+        return take_timers(carried, import, home, what);
+    uid_t user = entry->pw_uid;
+    gid_t group = entry->pw_gid, own_group = getegid();
+    if (initgroups(import->user, group) != 0 || setegid(group) != 0 || seteuid(user) != 0)
+        return wording_format(&carried->arena, "cannot read with the rights of %s: %s", import->user,
+                              strerror(errno));
+    const char *why = take_timers(carried, import, home, what);
+    if (seteuid(0) != 0 || setegid(own_group) != 0)
+        return strerror(errno);
+    return why ? wording_format(&carried->arena, "%s (read with the rights of %s)", why, import->user) : NULL;
 }

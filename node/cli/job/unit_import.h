@@ -10,7 +10,7 @@
 #include "node/cli/job/carried.h"
 
 struct unit_import {
-    const char *user; // whose own systemd is meant; NULL: the system's
+    const char *user; // whose own systemd is meant; NULL: the system's. Jobs are this user's alone
     bool is_direct;
 };
 

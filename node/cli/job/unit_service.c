@@ -310,6 +310,11 @@ const char *unit_service_translate(struct carried_job *job, struct unit_file *se
     if (unit_file_is_on(service, "DynamicUser") || unit_file_find(service, "RootDirectory") ||
         unit_file_find(service, "RootImage"))
         return "a job has nothing like DynamicUser=, RootDirectory= or RootImage=";
+    const char *owner = service->manager->user;
+    if (owner && (!user || strcmp(user, owner) != 0))
+        return wording_format(job->arena,
+                              "User=%s: the systemd of %s runs nothing as another user, so it never ran",
+                              unit_file_value(service, "User", ""), owner);
     const char *why = carried_set_user(job, user ? user : unit_file_value(service, "User", ""));
     if (why)
         return why;

@@ -53,6 +53,16 @@ const char *wording_quote(struct arena *arena, const char *word)
     return wording_of(arena, &out);
 }
 
+const char *wording_name(struct arena *arena, const char *text, bool keeps_dots)
+{
+    char *name = arena_take(arena, strlen(text) + 1, 1);
+    for (size_t i = 0; text[i]; i++) {
+        char c = text[i];
+        name[i] = ascii_is_letter(c) || ascii_is_digit(c) || c == '_' || (c == '.' && keeps_dots) ? c : '-';
+    }
+    return name;
+}
+
 const char *wording_read_file(struct arena *arena, const char *path, const char **ret_text)
 {
     struct buffer text = {0};
@@ -65,6 +75,13 @@ const char *wording_read_file(struct arena *arena, const char *path, const char 
     return size > LIMIT_JOB_FILE_SIZE_MAX ? "it is larger than 1 MiB"
            : strlen(*ret_text) < size     ? "it is no text"
                                           : NULL;
+}
+
+char *wording_load(const char *path, struct buffer *text)
+{
+    (void)file_load(path, LIMIT_JOB_FILE_SIZE_MAX, text);
+    buffer_add_u8(text, 0);
+    return (char *)text->data;
 }
 
 const char *wording_take_line(struct arena *arena, const char **text)

@@ -13,9 +13,15 @@ const char *wording_trim(struct arena *arena, const char *text, size_t size);
 const char *wording_of(struct arena *arena, struct buffer *buffer);
 // As one word for /bin/sh, in quotes where it needs them.
 const char *wording_quote(struct arena *arena, const char *word);
+// As a part of the name of a job: what a name cannot hold becomes `-`, and so do dots unless they may stay. A
+// user whose name had one could else be taken for another, with the beginning of a program.
+const char *wording_name(struct arena *arena, const char *text, bool keeps_dots);
 
 // A whole text file; "-" is stdin. NULL, or why not.
 const char *wording_read_file(struct arena *arena, const char *path, const char **ret_text);
+// For files of the machine that need not be there: "" where it cannot be read. `text` is the caller's to
+// deinit.
+char *wording_load(const char *path, struct buffer *text);
 // The next line without its end, LF or CRLF; *text moves behind it.
 const char *wording_take_line(struct arena *arena, const char **text);
 

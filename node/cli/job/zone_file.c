@@ -7,9 +7,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/cli/job/wording.h"
 #include "node/core/calendar/zone_link.h"
 #include "node/io/file.h"
 #include "node/io/zone_source.h"
+#include "proto/definition.h"
 #include "proto/limits.h"
 #include "proto/typo.h"
 
@@ -91,6 +93,21 @@ static struct zone_file keep(const char *name, const struct zone *zone)
     return known->file;
 }
 
+static bool open_rule(const char *name, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
+{
+    struct buffer bytes = {0};
+    struct zone *zone = NULL;
+    bool is_open = strlen(name) < ZONE_FILE_NAME_ROOM &&
+                   zone_add_rule_file(definition_zone_rule(name), &bytes) &&
+                   zone_decode(buffer_view(&bytes), &zone) == 0;
+    buffer_deinit(&bytes);
+    if (is_open)
+        *ret_zone = keep(name, zone);
+    else
+        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "not a rule of POSIX like TZ=CET-1CEST,M3.5.0,M10.5.0/3");
+    return is_open;
+}
+
 bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
 {
     struct buffer bytes = {0};
@@ -100,6 +117,8 @@ bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[Z
         *ret_zone = known ? known->file : (struct zone_file){"UTC", zone_utc()};
         return true;
     }
+    if (definition_zone_rule(name))
+        return open_rule(name, ret_zone, ret_why);
     if (!is_zone_name(name)) {
         snprintf(ret_why, ZONE_FILE_WHY_ROOM,
                  "not the name of a time zone; write one like Europe/Berlin or UTC");
@@ -134,14 +153,6 @@ static bool linked_name(char out[ZONE_FILE_NAME_ROOM])
     return length > 0 && length < ZONE_FILE_NAME_ROOM;
 }
 
-// The caller's to deinit; "" where it cannot be read.
-static char *load_text(const char *path, struct buffer *text)
-{
-    (void)file_load(path, LIMIT_ZONE_FILE_SIZE_MAX, text);
-    buffer_add_u8(text, 0);
-    return (char *)text->data;
-}
-
 static bool is_original(const char *name, struct bytes copy)
 {
     char path[sizeof ZONE_DIRECTORY + ZONE_FILE_NAME_ROOM];
@@ -159,7 +170,7 @@ static bool find_original(const char *list, struct bytes copy, char out[ZONE_FIL
 {
     struct buffer text = {0};
     bool is_found = false;
-    for (char *rest = load_text(list, &text), *word; !is_found && (word = strsep(&rest, " \t\n"));)
+    for (char *rest = wording_load(list, &text), *word; !is_found && (word = strsep(&rest, " \t\n"));)
         if ((is_found = strchr(word, '/') && is_original(word, copy)))
             snprintf(out, ZONE_FILE_NAME_ROOM, "%s", word);
     buffer_deinit(&text);
@@ -192,11 +203,13 @@ static bool open_copy(struct bytes copy, struct zone_file *ret_zone, char ret_wh
     return !outcome;
 }
 
-// A name, or a rule of POSIX, of which only those for UTC can be said in a job.
+// A name, or else a rule of POSIX: as the C library takes $TZ.
 static bool open_chosen(const char *text, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
 {
     bool is_utc = !*text || zone_link_is_utc(text) || strcmp(text, "UTC0") == 0;
-    if (zone_file_open(is_utc ? "UTC" : text, ret_zone, ret_why))
+    char rule[2 * ZONE_FILE_NAME_ROOM];
+    snprintf(rule, sizeof rule, DEFINITION_ZONE_RULE "%s", text);
+    if (zone_file_open(is_utc ? "UTC" : text, ret_zone, ret_why) || zone_file_open(rule, ret_zone, ret_why))
         return true;
     snprintf(ret_why, ZONE_FILE_WHY_ROOM, "the time zone of this machine, %.60s, is none of " ZONE_DIRECTORY,
              text);
@@ -218,8 +231,7 @@ bool zone_file_find_own(const char *variable, struct zone_file *ret_zone, char r
     if (file_load(LOCAL_FILE, LIMIT_ZONE_FILE_SIZE_MAX, &bytes) == 0 && bytes.size) {
         is_open = open_copy(buffer_view(&bytes), ret_zone, ret_why);
     } else {
-        char *rule = load_text("/etc/TZ", &bytes);
-        is_open = open_chosen(strsep(&rule, "\n"), ret_zone, ret_why);
+        is_open = open_chosen(zone_source_load_rule(ZONE_SOURCE_RULE_FILE, &bytes), ret_zone, ret_why);
     }
     buffer_deinit(&bytes);
     return is_open;
@@ -243,5 +255,5 @@ bool zone_file_open_typed(const char *name, struct zone_file *ret_zone, char ret
 const char *zone_file_city(const struct zone_file *zone)
 {
     const char *slash = strrchr(zone->name, '/');
-    return slash ? slash + 1 : zone->name;
+    return slash && !definition_zone_rule(zone->name) ? slash + 1 : zone->name;
 }

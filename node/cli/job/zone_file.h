@@ -18,8 +18,8 @@ struct zone_file {
     const struct zone *zone;        // lives as long as the command
 };
 
-// "UTC" is always known. False: there is none of this name here, or it cannot be used; ret_why says which, in
-// a part of a sentence.
+// "UTC" and rules like "TZ=JST-9" are always known. False: there is none of this name here, or it cannot be
+// used; ret_why says which, in a part of a sentence.
 bool zone_file_open(const char *name, struct zone_file *ret_zone,
                     char ret_why[ZONE_FILE_WHY_ROOM]) WARN_UNUSED;
 // The same, but NULL and "local" mean this machine's own.

@@ -281,6 +281,23 @@ struct bytes zone_utc_file(void)
     return bytes_of(file, sizeof file);
 }
 
+// From version 2 on a file has its table twice, and then the rule.
+bool zone_add_rule_file(const char *rule, struct buffer *out)
+{
+    const struct bytes table = zone_utc_file();
+    struct zone_rule parsed;
+    if (!zone_rule_parse(bytes_of_text(rule), &parsed))
+        return false;
+    for (int turn = 0; turn < 2; turn++) {
+        buffer_add_text(out, "TZif3");
+        buffer_add(out, table.data + strlen("TZif3"), table.size - strlen("TZif3"));
+    }
+    buffer_add_text(out, "\n");
+    buffer_add_text(out, rule);
+    buffer_add_text(out, "\n");
+    return true;
+}
+
 // How many transitions lie at or before the instant.
 static size_t passed_count(const struct zone *zone, int64_t unix_s)
 {

@@ -72,6 +72,8 @@ void zone_free(struct zone *zone);          // NULL is fine
 
 const struct zone *zone_utc(void); // always there, never freed
 struct bytes zone_utc_file(void);  // what zone_decode makes UTC of, for machines without any file
+// Appends a file that has nothing but this rule of POSIX (zone_rule.h). False: it is none.
+bool zone_add_rule_file(const char *rule, struct buffer *out);
 
 struct zone_offset zone_offset_at(const struct zone *zone, int64_t unix_s);
 struct zone_period zone_period_at(const struct zone *zone, int64_t unix_s);

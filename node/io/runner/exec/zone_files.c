@@ -9,10 +9,12 @@
 
 #include "node/core/calendar/zone_link.h"
 #include "node/io/zone_source.h"
+#include "proto/definition.h"
 
 void zone_files_init(struct zone_files *files)
 {
-    *files = (struct zone_files){.folder = "/usr/share/zoneinfo", .local = "/etc/localtime"};
+    *files = (struct zone_files){
+        .folder = "/usr/share/zoneinfo", .local = "/etc/localtime", .local_rule = ZONE_SOURCE_RULE_FILE};
 }
 
 void zone_files_deinit(struct zone_files *files)
@@ -57,15 +59,32 @@ static bool local_is_utc(const char *local)
     return name && zone_link_is_utc(name + sizeof folder - 1);
 }
 
+static void add_local(const struct zone_files *files, struct buffer *out)
+{
+    struct buffer text = {0};
+    const char *rule = zone_source_load_rule(files->local_rule, &text);
+    if (*rule && !zone_link_is_utc(rule))
+        (void)zone_add_rule_file(rule, out);
+    else if (*rule || local_is_utc(files->local))
+        buffer_add(out, zone_utc_file().data, zone_utc_file().size);
+    buffer_deinit(&text);
+}
+
 // The item's file; -1 with what stands for it, or nothing, in `out`.
 static int open_item(const struct zone_files *files, const char *name, struct buffer *out)
 {
     bool is_local = strcmp(name, "local") == 0;
     if (strcmp(name, FRAME_ZONE_VERSION) == 0)
         return zone_source_open(files->folder, "tzdata.zi");
+    if (definition_zone_rule(name)) {
+        (void)zone_add_rule_file(definition_zone_rule(name), out);
+        return -1;
+    }
     int fd = is_local ? open(files->local, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK)
                       : zone_source_open(files->folder, name);
-    if (fd < 0 && (is_local ? local_is_utc(files->local) : zone_link_is_utc(name)))
+    if (fd < 0 && is_local)
+        add_local(files, out);
+    else if (fd < 0 && zone_link_is_utc(name))
         buffer_add(out, zone_utc_file().data, zone_utc_file().size);
     return fd;
 }
@@ -122,7 +141,8 @@ struct zone_file *zone_files_get(struct zone_files *files, const char *name)
     for (size_t i = 0; i < files->count; i++)
         if (strcmp(files->items[i]->name, name) == 0)
             return files->items[i];
-    if (!zone_files_is_name(name) || strlen(name) >= FRAME_NAME_ROOM || files->count >= ZONE_FILES_COUNT_MAX)
+    if (!(zone_files_is_name(name) || definition_zone_rule(name)) || strlen(name) >= FRAME_NAME_ROOM ||
+        files->count >= ZONE_FILES_COUNT_MAX)
         return NULL;
     GROW(files->items, files->count + 1, files->capacity);
     struct zone_file *item = base_alloc(1, sizeof *item);

@@ -1,10 +1,10 @@
 // zone_files.h - reads the machine's time zones, for the runner's own checks and for the network process.
 //
-// Only the runner reads zone files; both compute with the same bytes. "local" is /etc/localtime, any
-// other name a file below the zone folder, under this or another name of the zone (zone_source.h). UTC is
-// known without a file, and so is the local time of a machine that never was told one. Files that were asked
-// for are looked at again each minute, so an update of the zone data is noticed without a restart. A name
-// cannot leave the folder.
+// Only the runner reads zone files; both compute with the same bytes. "local" is /etc/localtime or
+// else /etc/TZ, a rule of POSIX is its own file, any other name a file below the zone folder, under this or
+// another name of the zone (zone_source.h). UTC is known without a file, and so is the local time of a
+// machine that never was told one. Files that were asked for are looked at again each minute, so an update of
+// the zone data is noticed without a restart. A name cannot leave the folder.
 #ifndef NODE_IO_RUNNER_EXEC_ZONE_FILES_H
 #define NODE_IO_RUNNER_EXEC_ZONE_FILES_H
 
@@ -30,6 +30,7 @@ struct zone_file {
 struct zone_files {
     const char *folder;       // "/usr/share/zoneinfo"
     const char *local;        // "/etc/localtime"
+    const char *local_rule;   // "/etc/TZ"
     struct zone_file **items; // owned
     size_t count, capacity;
     uint64_t checked_ms;
