@@ -1,0 +1,59 @@
+# programs.py - mail, at, sudo, ping and crontab, as Debian installs them, in a machine that boots: under cron, as the
+# jobs of the installed service, and once without `privileges: gain`, where none may work.
+import os
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "tests", "real"))
+import booted  # noqa: E402
+import network  # noqa: E402
+import story  # noqa: E402
+
+PACKAGES = "cron sudo at exim4-daemon-light bsd-mailx iputils-ping"
+USER = "_ops"
+# A line, and what shows that it has worked for whoever $BY names.
+LINES = {
+    "mail": ('echo text | mail -s "by $BY" anna', 'grep -x "Subject: by $BY" /var/mail/anna'),
+    "at": ('echo "touch /tmp/at.$BY" | at now', f'find /tmp/at.$BY -user {USER} | grep .'),
+    "sudo": ("sudo -n touch /etc/sudo.$BY", "test -O /etc/sudo.$BY"),
+    "ping": ("ping -qc1 127.0.0.1 && touch /tmp/ping.$BY", "test -e /tmp/ping.$BY"),
+    "crontab": ("crontab -l > /tmp/crontab.$BY", "grep ping /tmp/crontab.$BY"),
+}
+
+
+class Programs(story.Story):
+    network_kind = network.Namespaces
+    system = "systemd"
+
+    def machine(self):
+        nas = booted.Machine(self, "nas")
+        subprocess.run(["nsenter", "-t", str(nas.init()), "--mount", "--pid", "--uts", "sh", "-c",  # with this machine's network
+                        "apt-get update && DEBIAN_FRONTEND=noninteractive apt-get -y -o Dpkg::Options::=--force-unsafe-io "
+                        f"--no-install-recommends install {PACKAGES}"], check=True, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+        nas.type(f"useradd -m anna && useradd -m {USER} && echo '{USER} ALL=NOPASSWD: ALL' > /etc/sudoers.d/ops")
+        nas.type("systemctl start cron atd && /opt/katydid init --service > /dev/null")
+        return nas
+
+    def test_what_a_user_could_do_under_cron_the_jobs_can(self):
+        nas = self.machine()
+        nas.type("useradd -m -e 2020-01-01 gone && crontab -u gone -", stdin="* * * * * touch /tmp/gone\n")
+        nas.type(f"crontab -u {USER} -", stdin="BY=cron\n" + "".join(f"* * * * * {line}\n" for line, _ in LINES.values()))
+        for _, sign in LINES.values():
+            nas.wait(f"BY=cron; {sign}")
+        self.assertFalse(nas.holds("test -e /tmp/gone"))
+        self.assertIn("0 jobs", nas.shell("katydid import crontab --user gone").stderr)
+        nas.type(f"katydid import crontab --user {USER} > /opt/cron.yaml")
+        for by, change in (("fixed", "/privileges: gain/d"), ("job", "")):
+            nas.type(f"sed 's/BY: cron/BY: {by}/; s/[*] [*] [*] [*] [*]/@yearly/; {change}' /opt/cron.yaml | katydid apply - | tail -1")
+            nas.shell(f"for job in $(sed -n 's/^  \\(nas[.].*\\):/\\1/p' /opt/cron.yaml); do katydid run $job --wait; done")
+        for name, (_, sign) in LINES.items():
+            nas.wait(f"BY=job; {sign}")
+            self.assertFalse(nas.holds(f"BY=fixed; {sign}"), name)
+            print(f"    {name}: works under cron and as a job of {USER}, and not without privileges: gain")
+        nas.type(f"katydid import crontab --user {USER} --disable-old && crontab -u {USER} -l | grep -c '^#katydid: '")
+        nas.type(f"runuser -u {USER} -- katydid import crontab --user {USER} --enable-old")
+        self.assertFalse(nas.holds(f"crontab -u {USER} -l | grep '^#katydid: '"))
+
+
+if __name__ == "__main__":
+    story.main()
