@@ -268,7 +268,8 @@ static void tell_of_old(const struct task *task)
     if (!has_running_lines(&task->import))
         return;
     if (!task->import.jobs[0].item->line)
-        print_notice("run-parts goes on running these programs; after apply take the line that calls it out");
+        print_notice(
+            "run-parts goes on running these programs; after apply take out the line or job that calls it");
     else if (task->is_copy)
         print_notice("cron goes on running these lines; after apply `katydid import crontab %s "
                      "--disable-old` ends that",
