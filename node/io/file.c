@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -30,6 +31,16 @@ bool file_is_there(int directory, const char *name)
 {
     struct stat status;
     return fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+int file_open_holding(struct bytes content, bool is_kept_in_exec)
+{
+    int file = memfd_create("katydid", is_kept_in_exec ? 0 : MFD_CLOEXEC);
+    if (file >= 0 && content.size && pwrite(file, content.data, content.size, 0) != (ssize_t)content.size) {
+        close(file);
+        return -1;
+    }
+    return file;
 }
 
 int file_make_above(const char *path, mode_t mode)

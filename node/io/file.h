@@ -10,6 +10,8 @@
 int file_read(int file, size_t size_max, struct buffer *out);
 int file_load(const char *path, size_t size_max, struct buffer *out); // the same by its name
 bool file_is_there(int directory, const char *name);                  // a link counts, wherever it leads
+// A file in memory that holds this, to be read from its start. Its descriptor, or -1 and errno.
+int file_open_holding(struct bytes content, bool is_kept_in_exec) WARN_UNUSED;
 // Makes the folders above `path` that are missing.
 int file_make_above(const char *path, mode_t mode) WARN_UNUSED;
 

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -13,6 +12,7 @@
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
+#include "node/io/file.h"
 
 enum { CURL_PATIENCE_S = 20 };
 
@@ -34,17 +34,6 @@ PRINTF_LIKE(3, 4) static bool conclude(struct delivery *delivery, bool is_sent, 
 }
 
 // --- programs ---
-
-// A file in memory that holds this, to be read from its start; children inherit it. -1: errno says why not.
-static int open_holding(struct bytes content)
-{
-    int file = memfd_create("katydid", 0);
-    if (file >= 0 && content.size && pwrite(file, content.data, content.size, 0) != (ssize_t)content.size) {
-        close(file);
-        return -1;
-    }
-    return file;
-}
 
 // Its exit code, 128 and a signal, or -errno. No pipes: what it leaves running holds nobody up.
 static int spawn_and_wait(const char *const *argv, int input, int output)
@@ -69,7 +58,8 @@ static int spawn_and_wait(const char *const *argv, int input, int output)
 // The first line that it wrote is the answer.
 static bool run(struct delivery *delivery, const char *const *argv)
 {
-    int input = open_holding(buffer_view(&delivery->body)), output = open_holding((struct bytes){0});
+    int input = file_open_holding(buffer_view(&delivery->body), false);
+    int output = file_open_holding((struct bytes){0}, false);
     int code = input < 0 || output < 0 ? -errno : spawn_and_wait(argv, input, output);
     ssize_t size = code < 0 ? 0 : pread(output, delivery->answer, sizeof delivery->answer - 1, 0);
     delivery->answer[MAX_OF(size, 0)] = 0;
@@ -103,7 +93,7 @@ static bool run_curl(struct delivery *delivery)
     add_option(delivery, "max-time", "%d", CURL_PATIENCE_S);
     buffer_add_text(&delivery->options,
                     "silent\nshow-error\ngloboff\noutput = /dev/null\nwrite-out = %{response_code}\n");
-    int file = open_holding(buffer_view(&delivery->options));
+    int file = file_open_holding(buffer_view(&delivery->options), true);
     if (file < 0)
         return conclude(delivery, false, "curl: %s", strerror(errno));
     snprintf(path, sizeof path, "/proc/self/fd/%d", file);

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -175,11 +174,7 @@ static int write_bequest(const struct bequest *bequest)
 {
     struct buffer encoded = {0};
     bequest_encode(bequest, &encoded);
-    int file = memfd_create("bequest", 0);
-    if (file >= 0 && pwrite(file, encoded.data, encoded.size, 0) != (ssize_t)encoded.size) {
-        close(file);
-        file = -1;
-    }
+    int file = file_open_holding(buffer_view(&encoded), true);
     buffer_deinit(&encoded);
     return file;
 }

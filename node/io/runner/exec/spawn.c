@@ -8,7 +8,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -16,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "node/io/file.h"
 #include "node/io/runner/exec/background.h"
 #include "proto/number_list.h"
 
@@ -357,18 +357,6 @@ static void explain_flaw(const struct handover *handover, struct reason *ret_rea
     reason_set(ret_reason, "%s", text);
 }
 
-// A file in memory, so that a large text cannot block us as a small pipe would.
-static int open_input(struct bytes text)
-{
-    int fd = memfd_create("stdin", MFD_CLOEXEC);
-    if (fd < 0)
-        return -1;
-    if (write(fd, text.data, text.size) == (ssize_t)text.size && lseek(fd, 0, SEEK_SET) == 0)
-        return fd;
-    close(fd);
-    return -1;
-}
-
 // What the child could not do with system calls alone.
 static bool prepare_limits(struct handover *handover)
 {
@@ -449,7 +437,8 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
                                 .is_root = geteuid() == 0};
     pid_t pid = -1;
     if (prepare_limits(&handover) &&
-        (!request->standard_input.size || (handover.input = open_input(request->standard_input)) >= 0))
+        (!request->standard_input.size ||
+         (handover.input = file_open_holding(request->standard_input, false)) >= 0))
         pid = clone_child(&handover, ret_pid);
     if (pid < 0 && !handover.has_failed)
         fail(&handover, STAGE_SETUP);
