@@ -137,6 +137,19 @@ class Words(story.Story):
             run = one.ask("run", name, "--wait", status=fleet.FAILED if reason else fleet.DONE)
             self.assertRegex(run["reason"] or "", reason or "^$")
 
+    def test_times_are_those_of_the_reader(self):
+        one = self.fleet.first_node()
+        self.fleet.environment["TZ"] = "Asia/Tokyo"
+        self.assertIn(" JST ", one.run("add", "tick", "--every", "1w", *fleet.USER, "--", "true").stdout)
+        one.add("then", "--after", "soon", "--", "true")
+        one.add("soon", "--at", "in 1s", "--catch-up", "last", "--", "true")
+        fleet.wait_until(lambda: one.ended("then"), 60, "one came after the other")
+        for command in ("runs", "why"):
+            shown = one.run(command, "then").stdout
+            self.assertIn("(Tokyo)", shown)
+            self.assertRegex(shown, r"after soon ok, due \w\w\w \d\d:\d\d")
+            self.assertNotRegex(shown, r"\dT\d")
+
     def test_a_failure_is_not_tried_again_by_a_later_retry(self):
         one = self.fleet.first_node()
         one.add("job", "--every", "1w", "--shell", f"echo $KATYDID_ATTEMPT >> {self.fleet.path('attempts')}; false")
@@ -223,6 +236,11 @@ class Words(story.Story):
         shown(r"  when    .*\n {10}\S(.*\n)+  clock   ", "check", self.script("jobs.yaml", one.run("export").stdout))
         two.kill()
         shown(r"\na-second +dead .*\s+(away since|not heard since).*\none ", "members")
+        one.run("runs", "tape")  # of which the dead one has only copies
+        one.run("runs", "sensor", status=fleet.PARTIAL)
+        one.run("set", "sensor", "--node", "one")
+        one.run("runs", "sensor", status=fleet.PARTIAL)
+        one.run("set", "sensor", "--node", two.name)
         shown(r"\nsensor .* \? .*\n  no eligible node: a-second is away", "jobs")
 
     def test_help_fits_and_its_job_files_are_good(self):

@@ -12,6 +12,7 @@
 #include "node/cli/job/add_options.h"
 #include "node/cli/job/job_change.h"
 #include "node/cli/job/job_spread.h"
+#include "node/cli/job/job_time.h"
 #include "node/cli/job/preview.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
@@ -190,7 +191,8 @@ int commands_add(const struct command_line *line)
     struct preview preview = {0};
     struct preview_error error;
     int status = read_job(line, zone.name, &arena, &job);
-    if (status == COMMAND_DONE && preview_open_definition(&job.definition, NULL, &preview, &error))
+    if (status == COMMAND_DONE &&
+        preview_open_definition(&job.definition, job_time_zone_name(&job.definition), &preview, &error))
         status = print_failure("%s", error.error.text);
     if (status == COMMAND_DONE)
         status = check_future(&preview, &job.definition);

@@ -10,6 +10,7 @@
 #include "node/cli/commands.h"
 #include "node/cli/job/job_set.h"
 #include "node/cli/job/job_spread.h"
+#include "node/cli/job/job_time.h"
 #include "node/cli/job/preview.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
@@ -144,7 +145,8 @@ static json_t *check_job(const struct definition *definition, bool is_json)
     char job[NAME_JOB_ROOM], modifiers[EXPLAIN_TEXT_SIZE] = "", parts[JOB_SPREAD_TEXT_ROOM];
     int64_t now_ms = clock_wall_ms();
     name_join_job(definition->namespace_name, definition->name, job);
-    if (preview_open_definition(definition, NULL, &preview, &error))
+    if (preview_open_definition(definition, is_json ? NULL : job_time_zone_name(definition), &preview,
+                                &error))
         return NULL; // said when the file was read
     if (!is_json)
         print_line("%s", name_short_job(job));

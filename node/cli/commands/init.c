@@ -14,6 +14,7 @@
 #include "node/cli/commands/service.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/wrap.h"
 #include "node/io/clock.h"
 
 struct making {
@@ -190,7 +191,8 @@ static void print_made(const struct command_line *line, const struct making *mak
                making->node_name);
     print_line("your keys  %s/%s, %s and %s", making->keys, KEYSTORE_OPERATOR_FILE, KEYSTORE_ROOT_FILE,
                KEYSTORE_SPARE_FILE);
-    print_line("           move the two root keys off this machine, to two places you will find again: they "
+    wrap_field("           ",
+               "move the two root keys off this machine, to two places you will find again: they "
                "decide who may sign, and nobody can make new ones");
     char *advice = service_advice(line, directory);
     if (advice)

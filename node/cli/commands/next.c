@@ -188,7 +188,7 @@ static int next_of_definition(const struct command_line *line, const struct defi
     struct preview preview;
     struct preview_error error;
     struct zone_file shown;
-    if (preview_open_definition(definition, NULL, &preview, &error))
+    if (preview_open_definition(definition, job_time_zone_name(definition), &preview, &error))
         return print_failure("%s: zone %s: %s", name_short_job(job), definition->zone, error.error.text);
     int status = job_time_open_zone(line, definition, &shown);
     if (status == COMMAND_DONE)

@@ -12,6 +12,7 @@
 #include "node/cli/command_line.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/run.h"
+#include "node/cli/job/job_time.h"
 #include "node/cli/job/preview.h"
 #include "node/cli/output/part_rows.h"
 #include "node/cli/output/print.h"
@@ -216,7 +217,8 @@ static int run_past(const struct command_line *line, struct session *session, st
     struct past *past = base_alloc(1, sizeof *past);
     struct preview_error error;
     int status = COMMAND_DONE;
-    if (preview_open_definition(&view->signed_.definition, NULL, &past->preview, &error))
+    const struct definition *definition = &view->signed_.definition;
+    if (preview_open_definition(definition, job_time_zone_name(definition), &past->preview, &error))
         status = print_failure("trigger %zu: %s", error.index + 1, error.error.text);
     if (status == COMMAND_DONE)
         status = read_range(line, past);

@@ -176,7 +176,9 @@ static void add_row(const struct list *list, const struct control_run *row, stru
                     row->has_run ? print_hex(&row->run, RUN_ID_SIZE).text : "-");
     if (list->has_triggers)
         grid_add(grid, row->trigger_text[0] ? row->trigger_text : "-");
-    grid_add(grid, row->part_count && row->status == LEDGER_OK ? "" : row->reason); // that all of them are
+    char *reason = local_time_in_text(list->zone.zone, row->reason, clock_wall_ms());
+    grid_add(grid, row->part_count && row->status == LEDGER_OK ? "" : reason); // that all of them are
+    free(reason);
 }
 
 static bool differ(const struct control_run *a, const struct control_run *b)

@@ -180,7 +180,9 @@ static void take_story(struct telling *telling, const struct control_story *stor
     grid_add_format(&telling->grid, "%.*s%s", is_other_day ? 15 : 0, local_time_long(zone, story->at_ms).text,
                     local_time_of_day(zone, story->at_ms).text);
     grid_add(&telling->grid, story->node);
-    grid_add(&telling->grid, story->what);
+    char *what = local_time_in_text(zone, story->what, telling->now_ms);
+    grid_add(&telling->grid, what);
+    free(what);
 }
 
 static bool has_calendar(const struct definition *definition)
@@ -235,8 +237,9 @@ static void print_head(const struct telling *telling)
         terminal_has_colour(stdout) ? terminal_colour_of(why->status) : TERMINAL_PLAIN;
     printf("%s%s%s", terminal_start(colour), ledger_status_text(why->status), terminal_reset(colour));
     bool is_handed = why->node[0] && why->owner[0] && strcmp(why->node, why->owner) != 0;
+    char *reason = local_time_in_text(telling->zone.zone, why->reason, telling->now_ms);
     char *text =
-        print_new("%s%s%s%s%s%s  (%s, due %s%s%s%s%s)", why->reason[0] ? ": " : "", why->reason,
+        print_new("%s%s%s%s%s%s  (%s, due %s%s%s%s%s)", reason[0] ? ": " : "", reason,
                   why->node[0] ? ", on " : "", why->node, is_handed ? " for its owner " : "",
                   is_handed ? why->owner : "", name_short_job(why->job), due.text, is_utc ? "" : ", ",
                   is_utc ? "" : telling->zone.name, why->trigger_text[0] ? " by " : "", why->trigger_text);
@@ -244,6 +247,7 @@ static void print_head(const struct telling *telling)
                stdout);
     putchar('\n');
     free(text);
+    free(reason);
     if (telling->last_line.text[0])
         wrap_line("  > ", telling->last_line.text, 4);
 }

@@ -235,9 +235,10 @@ static void tell_setting(const struct reading *reading, const char *name, const 
 {
     const struct crontab_dialect *dialect = reading->source->dialect;
     if (strcmp(name, "MAILTO") == 0 && *value)
-        crontab_import_note(
-            reading->import,
-            "MAILTO: output is kept and not mailed (`katydid logs`); `katydid notify add` tells of failures");
+        crontab_import_note(reading->import,
+                            "MAILTO: output is kept and not mailed (`katydid logs`); `katydid notify add "
+                            "mail mailto:%s` tells of failures",
+                            strchr(value, '@') && !strpbrk(value, ", ") ? value : "ADDRESS");
     else if (strcmp(name, "CRON_TZ") == 0 && !dialect->has_zone)
         note_line(reading, "Debian's cron ignores CRON_TZ, so the jobs keep the time zone of the machine");
     else if (strcmp(name, "HOME") == 0 && *value != '/')

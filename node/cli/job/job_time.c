@@ -11,6 +11,22 @@
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/calendar/zone.h"
 
+bool job_time_has_zone(const struct definition *definition)
+{
+    return strcmp(definition->zone, "UTC") != 0 || definition->blackout_count ||
+           due_count_kind(definition, DEFINITION_CRON) || due_count_kind(definition, DEFINITION_AT);
+}
+
+const char *job_time_zone_name(const struct definition *definition)
+{
+    static struct zone_file own; // a file may have thousands of jobs
+    if (job_time_has_zone(definition))
+        return definition->zone;
+    if (!own.zone)
+        own = zone_file_local();
+    return own.name;
+}
+
 int job_time_open_zone(const struct command_line *line, const struct definition *definition,
                        struct zone_file *ret_zone)
 {
@@ -19,7 +35,7 @@ int job_time_open_zone(const struct command_line *line, const struct definition 
     if (typed || !definition)
         return zone_file_open_typed(typed, ret_zone, why) ? COMMAND_DONE
                                                           : print_usage("--zone %s: %s", typed, why);
-    if (!zone_file_open_typed(definition->zone, ret_zone, why)) {
+    if (!zone_file_open_typed(job_time_zone_name(definition), ret_zone, why)) {
         *ret_zone = zone_file_local();
         print_notice("zone %s: %s; times are those of %s", definition->zone, why, ret_zone->name);
     } else if (strcmp(definition->zone, "local") == 0) {

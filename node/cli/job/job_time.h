@@ -2,7 +2,7 @@
 // them.
 //
 // One rule for every command that names a due time of a job: a time without an offset is one of the zone that
-// --zone says, else of the job's own, and the answer is shown in the same zone.
+// --zone says, else of the job's own, else of this machine, and the answer is shown in the same zone.
 #ifndef NODE_CLI_JOB_JOB_TIME_H
 #define NODE_CLI_JOB_JOB_TIME_H
 
@@ -14,6 +14,10 @@
 enum {
     JOB_TIME_NOTE_ROOM = TYPED_TIME_NOTE_ROOM + 160,
 };
+
+// A job that never looks at a wall clock says UTC without anybody having chosen that.
+bool job_time_has_zone(const struct definition *definition);
+const char *job_time_zone_name(const struct definition *definition); // its own, or that of this machine
 
 // A job that is not known (NULL) and one whose zone cannot be had here: this machine's, which is said.
 int job_time_open_zone(const struct command_line *line, const struct definition *definition,

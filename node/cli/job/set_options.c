@@ -5,11 +5,11 @@
 
 #include "node/cli/job/add_options.h"
 #include "node/cli/job/job_change.h"
+#include "node/cli/job/job_time.h"
 #include "node/cli/job/job_yaml.h"
 #include "node/cli/job/zone_file.h"
 #include "node/cli/nearest.h"
 #include "node/cli/output/print.h"
-#include "node/core/calendar/due.h"
 #include "node/io/clock.h"
 
 // Keys that stand in place of each other.
@@ -162,13 +162,6 @@ static int change(const struct command_line *line, struct arena *arena, struct j
 
 // ---- the whole ----
 
-// A job that never looked at a wall clock says UTC without anybody having chosen that.
-static bool has_chosen_zone(const struct definition *definition)
-{
-    return strcmp(definition->zone, "UTC") != 0 || definition->blackout_count ||
-           due_count_kind(definition, DEFINITION_CRON) || due_count_kind(definition, DEFINITION_AT);
-}
-
 static int read_before(const struct definition *before, struct arena *arena, struct job_file_node **ret_job)
 {
     struct buffer yaml = {0};
@@ -180,7 +173,7 @@ static int read_before(const struct definition *before, struct arena *arena, str
     if (!is_read)
         return print_failure("the job cannot be read back: %s", error.text);
     *ret_job = root->entries[0].value;
-    if (!has_chosen_zone(before))
+    if (!job_time_has_zone(before))
         remove_key(*ret_job, "zone");
     return COMMAND_DONE;
 }

@@ -14,6 +14,8 @@ struct print_text local_time_exact(const struct zone *zone, int64_t at_ms, int64
 struct print_text local_time_long(const struct zone *zone, int64_t at_ms);
 // "02:29:58.0": the time of day, to a tenth of a second.
 struct print_text local_time_of_day(const struct zone *zone, int64_t at_ms);
+// A sentence of the agent, which knows no reader's zone, with its instants made short. free() it.
+char *local_time_in_text(const struct zone *zone, const char *text, int64_t now_ms);
 // True when both lie on the same day of the zone's calendar.
 bool local_time_same_day(const struct zone *zone, int64_t a_ms, int64_t b_ms);
 

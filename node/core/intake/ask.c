@@ -2,6 +2,7 @@
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
+#include "crdt/stamp.h"
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
 #include "gossip/gossip.h"
@@ -52,14 +53,32 @@ void ask_deinit(struct intake *intake)
     free(intake->questions);
 }
 
+// The job was another node's alone when this one was last heard, and that node is here to tell of it.
+static bool has_only_copies(const struct intake *intake, const struct job *job,
+                            const struct members_node *member)
+{
+    const struct definition *definition = jobs_definition(intake->jobs, job);
+    const int64_t heard_ms = intake->self->wall_ms - (int64_t)(intake->self->now_ms - member->heard_ms);
+    bool was_so =
+        definition->version == 1 || (member->heard_ms && stamp_wall_ms(definition->stamp) < heard_ms);
+    struct owner_rank rank;
+    if (!definition->node[0] || !was_so ||
+        strcmp(definition->node, fleet_node_name(intake->fleet, &member->id)) == 0)
+        return false;
+    owner_rank(intake->jobs, job, NULL, 0, &rank);
+    return !rank.nobody_eligible;
+}
+
 // Would a node that cannot be asked have more to tell? Of one job: if it was a keeper of it. One that was
 // away for so long that the membership forgot it does not count.
 static bool may_know_more(const struct intake *intake, const char *name, const struct node_id *id)
 {
     const struct job *job = name[0] ? jobs_find(intake->jobs, name) : NULL;
-    if (!gossip_find(intake->fleet->gossip, id))
+    const struct members_node *member = gossip_find(intake->fleet->gossip, id);
+    if (!member)
         return false;
-    return !job || !job->row || job->is_each || owner_may_keep(intake->jobs, job, id);
+    return !job || !job->row || job->is_each ||
+           (owner_may_keep(intake->jobs, job, id) && !has_only_copies(intake, job, member));
 }
 
 // How one job went last its owner alone can tell. False: everybody is asked.
