@@ -100,7 +100,7 @@ static void a_part_goes_to_the_preferred_node_first(void **state)
     for (size_t i = 0; i < NODE_COUNT; i++)
         story_define(sim->nodes[0], &(struct sim_job){.name = NAMES[i],
                                                       .prefer = NAMES[i],
-                                                      .parts = {PARTS_NODES, 2},
+                                                      .parts = {.kind = PARTS_NODES, .count = 2},
                                                       .at_ms = story_time("2026-09-22 10:00:30")});
     story_until(sim, "2026-09-22 10:00:40");
     for (size_t i = 0; i < NODE_COUNT; i++) {
@@ -116,8 +116,10 @@ static void nothing_runs_on_a_node_that_is_ruled_out(void **state)
     struct sim *sim = begin(1);
     const struct sim_job jobs[] = {
         {.name = "each", .spread = DEFINITION_SPREAD_ALL},
-        {.name = "shards", .parts = {PARTS_SHARDS, 6}, .work = {"for=2000"}}, // some wait, while n2 has room
-        {.name = "rolls", .parts = {PARTS_ROLLING}},
+        {.name = "shards",
+         .parts = {.kind = PARTS_SHARDS, .count = 6},
+         .work = {"for=2000"}}, // some wait, while n2 has room
+        {.name = "rolls", .parts = {.kind = PARTS_ROLLING}},
         {.name = "retried", .retry_times = 3, .retry_on = DEFINITION_RETRY_ON_OTHER, .work = {"exit=1"}},
     };
     const size_t start_counts[] = {3, 6, 3, 4};
