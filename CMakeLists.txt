@@ -58,6 +58,14 @@ target_link_libraries(cli PUBLIC core io PRIVATE PkgConfig::yaml PkgConfig::jans
 add_executable(katydid node/main.c)
 target_compile_definitions(katydid PRIVATE _GNU_SOURCE)
 target_link_libraries(katydid PRIVATE cli io)
+# What an idle agent runs lies together, where the linker can do that (node/io/memory.h).
+set(packaging "${CMAKE_SOURCE_DIR}/tools/packaging")
+set(ordering "LINKER:--symbol-ordering-file=${packaging}/idle.txt,--no-warn-symbol-ordering")
+check_linker_flag(C "${ordering}" orders_functions)
+if(orders_functions)
+    target_link_options(katydid PRIVATE "${ordering}" "LINKER:--script=${packaging}/seldom.ld")
+    set_target_properties(katydid PROPERTIES LINK_DEPENDS "${packaging}/idle.txt;${packaging}/seldom.ld")
+endif()
 
 include(install)
 

@@ -280,6 +280,7 @@ static void beat(uv_timer_t *timer)
     runner_peer_beat(&daemon->runner);
     tcp_tick(&daemon->tcp, clock_now_ms());
     say_dropped(daemon);
+    memory_beat();
 }
 
 // All that happened in this turn is dealt with: when must the core be woken at the latest?

@@ -1,10 +1,17 @@
 #include "node/io/memory.h"
 
+#include <link.h>
 #include <malloc.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 enum {
     MAPPED_SIZE = 64 * 1024, // blocks from this size on are mappings
     KEPT_SIZE = 64 * 1024,   // free at the end of the heap
+    CODE_FIRST_BEATS = 20,   // the start is over
+    CODE_AGAIN_BEATS = 60,
 };
 
 void memory_prepare(void)
@@ -21,4 +28,29 @@ void memory_give_back(void)
 #ifdef __GLIBC__
     malloc_trim(KEPT_SIZE);
 #endif
+}
+
+// The first object is the program. Only pages of a file come back: one that was unpacked into memory, as on
+// routers, is known by the advice that the kernel takes for no file.
+static int let_code_go(struct dl_phdr_info *program, size_t size, void *context)
+{
+    (void)size, (void)context;
+    const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
+    for (size_t i = program->dlpi_phnum; i-- > 0;) { // the first holds this table
+        const ElfW(Phdr) *segment = &program->dlpi_phdr[i];
+        uintptr_t at = program->dlpi_addr + segment->p_vaddr, start = (at + page - 1) & ~(page - 1),
+                  end = (at + segment->p_filesz) & ~(page - 1);
+        if (segment->p_type != PT_LOAD || segment->p_flags & PF_W || start >= end)
+            continue;
+        bool is_of_file = madvise((void *)start, end - start, MADV_WIPEONFORK) != 0;
+        (void)madvise((void *)start, end - start, is_of_file ? MADV_DONTNEED : MADV_KEEPONFORK);
+    }
+    return 1;
+}
+
+void memory_beat(void)
+{
+    static unsigned beat_count;
+    if (++beat_count % CODE_AGAIN_BEATS == CODE_FIRST_BEATS)
+        (void)dl_iterate_phdr(let_code_go, NULL);
 }

@@ -148,10 +148,12 @@ static int open_all(struct runner *runner)
     return status != 0 ? status : open_doors(runner, is_heir);
 }
 
+// Of zeroes, most of which are caches that take no memory until they are written to.
 static void init(struct runner *runner, const struct runner_options *options)
 {
-    *runner = (struct runner){
-        .options = options, .control = -1, .signals = -1, .sync_at_ms = UINT64_MAX, .tell_at_ms = UINT64_MAX};
+    runner->options = options;
+    runner->control = runner->signals = -1;
+    runner->sync_at_ms = runner->tell_at_ms = UINT64_MAX;
     runner->dir = (struct agent_dir){.directory = -1, .runner = -1, .net = -1, .lock = -1};
     runner->evidence = (struct evidence){.authority_file.fd = -1, .node_file.fd = -1, .floors.log.fd = -1};
     runner->journal.log.fd = -1;
@@ -365,6 +367,7 @@ static void tick(struct runner *runner)
         looks_tick(&runner->looks, now_ms);
         if (places_have_moved(runner->places))
             follow_places(runner);
+        memory_beat();
     }
     if (now_ms >= runner->sync_at_ms)
         sync_journal(runner);

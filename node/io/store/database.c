@@ -7,6 +7,12 @@
 
 #include "node/io/store/schema.h"
 
+enum {
+    LOOKASIDE_SLOT_SIZE = 512, // enough for running statements; making them takes from the heap
+    LOOKASIDE_SLOT_COUNT = 16,
+    UNUSED_COUNT_MAX = 20, // rests, after which a statement goes that was needed again
+};
+
 int database_outcome(struct database *database, int result)
 {
     switch (result & 0xff) {
@@ -96,6 +102,9 @@ int database_open(struct database *database, const char *path, const struct stor
     };
     // To count its memory SQLite takes a lock for each block. Refused, and needless, after the first time.
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+    // Its first twenty pages would be one block, which it keeps when asked to give memory back.
+    (void)sqlite3_config(SQLITE_CONFIG_PAGECACHE, NULL, 0, 0);
+    (void)sqlite3_config(SQLITE_CONFIG_LOOKASIDE, LOOKASIDE_SLOT_SIZE, LOOKASIDE_SLOT_COUNT);
     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
     int result = sqlite3_open_v2(path, &database->connection, flags, options->vfs);
     int outcome = database_outcome(database, result);
@@ -122,22 +131,42 @@ void database_deinit(struct database *database)
     *database = (struct database){0};
 }
 
-static sqlite3_stmt *find_statement(struct database *database, const char *sql)
+void database_rest(struct database *database)
 {
-    sqlite3_stmt *statement;
+    for (size_t i = 0; i < database->prepared_count; i++) {
+        struct database_statement *entry = &database->prepared[i];
+        if (entry->statement && ++entry->unused_count >= (entry->was_dropped ? UNUSED_COUNT_MAX : 1)) {
+            sqlite3_finalize(entry->statement);
+            entry->statement = NULL;
+            entry->was_dropped = true;
+        }
+    }
+    sqlite3_db_release_memory(database->connection);
+}
+
+static struct database_statement *get_entry(struct database *database, const char *sql)
+{
     for (size_t i = 0; i < database->prepared_count; i++)
         if (database->prepared[i].sql == sql)
-            return database->prepared[i].statement;
+            return &database->prepared[i];
+    struct database_statement *entry =
+        APPEND(database->prepared, database->prepared_count, database->prepared_capacity);
+    *entry = (struct database_statement){.sql = sql};
+    return entry;
+}
+
+static sqlite3_stmt *find_statement(struct database *database, const char *sql)
+{
+    struct database_statement *entry = get_entry(database, sql);
+    entry->unused_count = 0;
+    if (entry->statement)
+        return entry->statement;
     int result =
-        sqlite3_prepare_v3(database->connection, sql, -1, SQLITE_PREPARE_PERSISTENT, &statement, NULL);
+        sqlite3_prepare_v3(database->connection, sql, -1, SQLITE_PREPARE_PERSISTENT, &entry->statement, NULL);
     // A statement that does not compile is our mistake, unless the disk garbled the tables.
-    if (result != SQLITE_OK) {
+    if (result != SQLITE_OK)
         database->unprepared = database_outcome(database, result);
-        return NULL;
-    }
-    *APPEND(database->prepared, database->prepared_count, database->prepared_capacity) =
-        (struct database_statement){sql, statement};
-    return statement;
+    return entry->statement;
 }
 
 static void bind_value(sqlite3_stmt *statement, int index, const struct sql_value *value)

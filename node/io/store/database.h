@@ -23,7 +23,9 @@ enum {
 
 struct database_statement {
     const char *sql;
-    sqlite3_stmt *statement; // owned
+    sqlite3_stmt *statement; // owned; NULL: not prepared now
+    unsigned unused_count;   // rests since it last ran
+    bool was_dropped;
 };
 
 struct database {
@@ -40,6 +42,9 @@ struct database {
 int database_open(struct database *database, const char *path,
                   const struct store_options *options) WARN_UNUSED;
 void database_deinit(struct database *database);
+// Nothing runs: cached pages go, and statements. Those of the start at once, others when they were long
+// unused.
+void database_rest(struct database *database);
 
 // What the result code of a SQLite call means.
 int database_outcome(struct database *database, int result);

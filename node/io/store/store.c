@@ -209,7 +209,7 @@ static void rest(struct store *store)
 {
     if (store->rest_count == COUNT_OF(rest_after_ms) || store->commit.state != EVENT_STORAGE_OK)
         return;
-    sqlite3_db_release_memory(store->database.connection);
+    database_rest(&store->database);
     memory_give_back();
     store->rest_count++;
 }

@@ -1,0 +1,12 @@
+/* Constants that an idle agent never reads lie apart from the others, as its functions do (idle.txt). */
+SECTIONS {
+    .rodata.seldom : {
+        *libcli.a:*(.rodata .rodata.*)
+        *libyaml.a:*(.rodata .rodata.*)
+        *libjansson.a:*(.rodata .rodata.*)
+        *libzstd.a:*(.rodata .rodata.*)
+        *libproto_generated.a:*(.rodata .rodata.*)
+        *libsqlite3.a:*(.rodata.str* .rodata.yy*)
+        *libsodium.a:ed25519_ref10.*(.rodata .rodata.*)
+    }
+} INSERT BEFORE .rodata;
