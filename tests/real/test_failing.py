@@ -24,6 +24,11 @@ class Failing(story.Story):
         for attempt in (1, 2, 3):
             self.assertGreaterEqual(times[attempt] - times[attempt - 1], 200 * attempt)
 
+    def test_when_all_attempts_fail_the_last_is_shown(self):
+        row = self.run_job("hopeless", "--retry", "2", "--retry-delay", "100ms", "--shell",
+                           "echo try $KATYDID_ATTEMPT; exit $KATYDID_ATTEMPT", status=fleet.FAILED)
+        self.assertEqual((row["exit_code"], self.node.runs("hopeless")[0]["attempt"]), (3, 3))
+        self.assertEqual(self.node.run("logs", "hopeless").stdout, "try 3\n")
 
     def test_the_total_limit_ends_what_runs(self):
         self.node.add("slow", "--every", "30d", "--total-limit", "1s", "--retry", "5", "--", "sleep", "1000")

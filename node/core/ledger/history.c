@@ -225,14 +225,13 @@ bool history_has_open_attempt(const struct history_due *due)
     return due->run_count > 0;
 }
 
-// A whole that stopped and went on is what it came to in the end, but never less. A part is its latest
-// attempt: that is what its whole waits for.
+// What was tried again is what it came to in the end, but never less. A part is its latest attempt: that is
+// what its whole waits for.
 static bool decides_over(const struct history_due *due, const struct history_run *run,
                          const struct history_run *earlier)
 {
-    bool is_last_word = run->status == LEDGER_OPEN
-                            ? due->is_part && due->verdict == LEDGER_OPEN
-                            : due->is_part || (due->part_count && run->status >= earlier->status);
+    bool is_last_word = run->status == LEDGER_OPEN ? due->is_part && due->verdict == LEDGER_OPEN
+                                                   : due->is_part || run->status >= earlier->status;
     if (is_last_word && earlier->status != LEDGER_OK && run->attempt > earlier->attempt)
         return true;
     return run->status > earlier->status || (run->status == earlier->status && run->status == LEDGER_OPEN);
