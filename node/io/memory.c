@@ -12,6 +12,8 @@ enum {
     KEPT_SIZE = 64 * 1024,   // free at the end of the heap
     CODE_FIRST_BEATS = 20,   // the start is over
     CODE_AGAIN_BEATS = 60,
+    STACK_KEPT_SIZE = 4 * 1024, // for the calls that let go of the rest
+    STACK_LEFT_SIZE = 64 * 1024,
 };
 
 void memory_prepare(void)
@@ -48,9 +50,19 @@ static int let_code_go(struct dl_phdr_info *program, size_t size, void *context)
     return 1;
 }
 
+// What deeper calls have left. The kernel keeps far more than that free below a stack.
+static void let_stack_go(void)
+{
+    const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
+    uintptr_t end = ((uintptr_t)__builtin_frame_address(0) - STACK_KEPT_SIZE) & ~(page - 1);
+    (void)madvise((void *)(end - STACK_LEFT_SIZE), STACK_LEFT_SIZE, MADV_DONTNEED);
+}
+
 void memory_beat(void)
 {
     static unsigned beat_count;
-    if (++beat_count % CODE_AGAIN_BEATS == CODE_FIRST_BEATS)
-        (void)dl_iterate_phdr(let_code_go, NULL);
+    if (++beat_count % CODE_AGAIN_BEATS != CODE_FIRST_BEATS)
+        return;
+    let_stack_go();
+    (void)dl_iterate_phdr(let_code_go, NULL);
 }
