@@ -48,7 +48,8 @@ else()
     string(TIMESTAMP built_s "%s" UTC)
 endif()
 set_source_files_properties(node/io/daemon.c PROPERTIES COMPILE_DEFINITIONS "KATYDID_BUILT_S=${built_s}")
-target_link_libraries(io PUBLIC core PkgConfig::uv PkgConfig::sodium PRIVATE PkgConfig::sqlite PkgConfig::zstd)
+target_link_libraries(io PUBLIC core PkgConfig::uv PkgConfig::sodium
+    PRIVATE PkgConfig::sqlite PkgConfig::zstd PkgConfig::jansson "${http_parser}")
 
 file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS node/cli/*.c)
 add_library(cli STATIC ${cli_sources})

@@ -184,3 +184,33 @@ bool hex_decode(const char *text, void *out, size_t size)
         ((uint8_t *)out)[i] = (uint8_t)(hex_digit(text[2 * i]) << 4 | hex_digit(text[2 * i + 1]));
     return true;
 }
+
+void buffer_add_format(struct buffer *buffer, const char *format, ...)
+{
+    for (size_t wanted = 64;;) {
+        va_list arguments;
+        GROW(buffer->data, buffer->size + wanted, buffer->capacity);
+        va_start(arguments, format);
+        size_t size = (size_t)vsnprintf((char *)buffer->data + buffer->size, wanted, format, arguments);
+        va_end(arguments);
+        if (size < wanted) {
+            buffer->size += size;
+            return;
+        }
+        wanted = size + 1;
+    }
+}
+
+void buffer_add_quoted(struct buffer *buffer, const char *text)
+{
+    buffer_add_u8(buffer, '"');
+    for (const unsigned char *at = (const unsigned char *)text; *at; at++) {
+        if (*at == '"' || *at == '\\')
+            buffer_add_u8(buffer, '\\');
+        if (*at < ' ')
+            buffer_add_format(buffer, "\\u%04x", *at);
+        else
+            buffer_add_u8(buffer, *at);
+    }
+    buffer_add_u8(buffer, '"');
+}

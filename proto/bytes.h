@@ -48,7 +48,10 @@ static inline void bytes_store(uint64_t value, uint8_t *to, size_t size)
 void buffer_deinit(struct buffer *buffer); // safe on a zeroed one; zeroes it
 void buffer_clear(struct buffer *buffer);  // size 0, memory kept
 void buffer_add(struct buffer *buffer, const void *data, size_t size);
-void buffer_add_text(struct buffer *buffer, const char *text); // without its end
+void buffer_add_text(struct buffer *buffer, const char *text);                            // without its end
+void buffer_add_format(struct buffer *buffer, const char *format, ...) PRINTF_LIKE(2, 3); // likewise
+// As a string of JSON, in its quotes. `text` is UTF-8.
+void buffer_add_quoted(struct buffer *buffer, const char *text);
 void buffer_add_u8(struct buffer *buffer, uint8_t value);
 void buffer_add_u16(struct buffer *buffer, uint16_t value);
 void buffer_add_u32(struct buffer *buffer, uint32_t value);

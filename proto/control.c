@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/codec.h"
+#include "proto/codec_json.h"
 #include "proto/control.pb-c.h"
 
 static const struct codec_field REQUEST_FIELDS[] = {
@@ -321,7 +322,7 @@ static void write_reply(const void *in, struct arena *room, void *message)
 }
 
 static const struct codec_field REPLY_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_reply, kind, CONTROL_REPLY_END, CONTROL_REPLY_TURN),
+    CODEC_NUMBER(1, struct control_reply, kind, CONTROL_REPLY_END, CONTROL_REPLY_KIND_MAX),
     CODEC_ANY(2, struct control_reply, last),
     CODEC_NUMBER(3, struct control_reply, exit_status, 0, UINT8_MAX),
     CODEC_TEXT(4, struct control_reply, text, LIMIT_TEXT_SIZE_MAX),
@@ -334,6 +335,55 @@ static const struct codec_record REPLY = {
     .body_most = LIMIT_CONTROL_FRAME_SIZE_MAX, .read = read_reply, .write = write_reply};
 
 CODEC_FUNCTIONS(control_reply, struct control_reply, REPLY);
+
+// ---- as JSON ----
+
+static struct codec_json_shape shape_of(const struct codec_record *record, const char *only)
+{
+    return (struct codec_json_shape){record, record->descriptor, only};
+}
+
+const char *control_reply_name(enum control_reply_kind kind)
+{
+    const ProtobufCFieldDescriptor *field = REPLY.descriptor->fields;
+    if (kind == CONTROL_REPLY_END)
+        return "end";
+    if (kind == CONTROL_REPLY_RECORD)
+        return "record";
+    while (field->offset != PARTS[kind].offset)
+        field++;
+    return field->name;
+}
+
+static struct codec_json_shape shape_of_reply(enum control_reply_kind kind, const char *only)
+{
+    if (kind == CONTROL_REPLY_RECORD)
+        return (struct codec_json_shape){&RECORD, REPLY.descriptor, NULL};
+    return kind == CONTROL_REPLY_END ? shape_of(&REPLY, "exit_status,text,complete,unreachable")
+                                     : shape_of(&PARTS[kind].record, only);
+}
+
+void control_reply_json(const struct control_reply *reply, const char *only, struct buffer *out)
+{
+    bool is_part = reply->kind != CONTROL_REPLY_END && reply->kind != CONTROL_REPLY_RECORD;
+    codec_json_write(shape_of_reply(reply->kind, only), is_part ? (const void *)&reply->is : reply, out);
+}
+
+void control_reply_schema(enum control_reply_kind kind, struct buffer *out)
+{
+    codec_json_schema(shape_of_reply(kind, NULL), out);
+}
+
+bool control_request_set(struct control_request *request, const char *name, struct bytes value,
+                         struct arena *arena)
+{
+    return codec_json_set(shape_of(&REQUEST, name), value, arena, request);
+}
+
+void control_request_schema(const char *name, struct buffer *out)
+{
+    codec_json_field_schema(shape_of(&REQUEST, name), out);
+}
 
 bool control_is_for_guests(enum control_request_kind kind)
 {

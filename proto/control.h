@@ -260,6 +260,7 @@ enum control_reply_kind {
     CONTROL_REPLY_QUEUE,
     CONTROL_REPLY_TURN,
 };
+enum { CONTROL_REPLY_KIND_MAX = CONTROL_REPLY_TURN };
 
 struct control_reply {
     enum control_reply_kind kind;
@@ -290,5 +291,16 @@ int control_request_decode(struct bytes message, struct arena *arena,
 void control_request_encode(const struct control_request *request, struct buffer *out);
 int control_reply_decode(struct bytes message, struct arena *arena, struct control_reply *ret) WARN_UNUSED;
 void control_reply_encode(const struct control_reply *reply, struct buffer *out);
+
+// ---- the same as JSON (proto/codec_json.h); all append ----
+
+const char *control_reply_name(enum control_reply_kind kind); // of its part in control.proto; "end"
+// The part as an object; of CONTROL_REPLY_END how the answer ended. `only`: fields, with commas; NULL: all.
+void control_reply_json(const struct control_reply *reply, const char *only, struct buffer *out);
+void control_reply_schema(enum control_reply_kind kind, struct buffer *out);
+// Gives the field `name` a value as a URL has it, or adds one to its list. False: it cannot hold that.
+bool control_request_set(struct control_request *request, const char *name, struct bytes value,
+                         struct arena *arena) WARN_UNUSED;
+void control_request_schema(const char *name, struct buffer *out);
 
 #endif

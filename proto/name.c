@@ -126,3 +126,12 @@ bool name_fits(const char *pattern, const char *text)
         pattern++;
     return *pattern == 0;
 }
+
+bool name_is_listed(const char *name, const char *list)
+{
+    size_t size = strlen(name);
+    for (const char *at = list; size && (at = strstr(at, name)); at++)
+        if ((at == list || at[-1] == ',') && (!at[size] || at[size] == ','))
+            return true;
+    return false;
+}

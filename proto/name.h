@@ -17,6 +17,7 @@ enum {
 bool name_is_valid(struct bytes text);
 // Of a user. Systems have more of these than are names: `_aide`, `host$`, `anna@example.org`.
 bool name_is_user(struct bytes text);
+bool name_is_listed(const char *name, const char *list); // "one,two,three"
 // How long the UTF-8 character at the start of `text`, which is not empty, is (RFC 3629, table 3-7 of
 // Unicode); 0: none, or a zero byte.
 size_t name_character_size(struct bytes text);

@@ -19,6 +19,8 @@ static const struct command_option AGENT[] = {
     {"advertise", "HOST:PORT", true, "where others reach this node (default: the addresses it listens on)"},
     {"seed", "HOST:PORT", true, "where another node is, for when the others have moved; a name is best"},
     {"no-beacon", NULL, false, "never call out to the local network when the others are lost"},
+    {"http", "[ADDR:]PORT", false, "serve the page, the API and /metrics; without an address on loopback"},
+    {"http-name", "NAME", true, "a host name under which they are asked for"},
     {"metered", "IFACE", true, "traffic over this interface costs: jobs with --when unmetered=yes wait"},
     {"policy", "FILE", false, "what jobs may do here, beside /etc/katydid/policy"},
     {"group", "NAME", false, "users of this group may read here, and change what their own keys allow"},

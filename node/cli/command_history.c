@@ -58,6 +58,12 @@ static const struct command_option NOTIFY[] = {
     {"no-test", NULL, false, "send no test"},
 };
 
+static const struct command_option WEB[] = {
+    {"port", "N", false, "on this port of 127.0.0.1 (default: a free one)"},
+    {"no-browser", NULL, false, "only print the link"},
+    {"token", NULL, false, "serve nothing; print the token of agent --http"},
+};
+
 static const struct command COMMANDS[] = {
     {
         .name = "runs",
@@ -82,6 +88,14 @@ static const struct command COMMANDS[] = {
         .example = "top --span 10m",
         COMMAND_OPTIONS(TOP),
         .run = commands_top,
+    },
+    {
+        .name = "web",
+        .arguments = {"", 0, 0},
+        .help = "the fleet in your browser, until Ctrl-C; it signs with your key",
+        .example = "web",
+        COMMAND_OPTIONS(WEB),
+        .run = commands_web,
     },
     {
         .name = "timeline",

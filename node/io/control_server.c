@@ -192,14 +192,8 @@ static bool is_crowded(struct control_server *server)
     return server->is_crowded;
 }
 
-static void connected(uv_stream_t *listener, int status)
+static struct control_client *client_new(struct control_server *server)
 {
-    struct control_server *server = listener->data;
-    if (status < 0)
-        return;
-    server->is_waiting = !server->is_started; // libuv asks no more until it is accepted
-    if (server->is_waiting)
-        return;
     struct control_client *client = base_alloc(1, sizeof *client);
     client->server = server;
     client->id = ++server->last_id;
@@ -209,12 +203,37 @@ static void connected(uv_stream_t *listener, int status)
     uv_pipe_init(server->loop, &client->pipe, 0);
     uv_idle_init(server->loop, &client->idle);
     client->pipe.data = client->idle.data = client;
+    return client;
+}
+
+static void connected(uv_stream_t *listener, int status)
+{
+    struct control_server *server = listener->data;
+    if (status < 0)
+        return;
+    server->is_waiting = !server->is_started; // libuv asks no more until it is accepted
+    if (server->is_waiting)
+        return;
+    struct control_client *client = client_new(server);
     if (uv_accept(listener, (uv_stream_t *)&client->pipe) || !let_in(client) || is_crowded(server)) {
         server->refused++;
         drop(client);
         return;
     }
     read_on(client);
+}
+
+void control_server_adopt(struct control_server *server, int socket)
+{
+    struct control_client *client = client_new(server);
+    client->is_guest = true;
+    bool is_open = uv_pipe_open(&client->pipe, socket) == 0;
+    if (!is_open)
+        close(socket);
+    if (is_open && !is_crowded(server))
+        read_on(client);
+    else
+        drop(client);
 }
 
 int control_server_open(struct control_server *server, uv_loop_t *loop, struct feed *feed, int descriptor,

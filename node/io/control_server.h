@@ -45,6 +45,7 @@ struct control_server {
 int control_server_open(struct control_server *server, uv_loop_t *loop, struct feed *feed, int descriptor,
                         uid_t owner) WARN_UNUSED;
 void control_server_start(struct control_server *server);
+void control_server_adopt(struct control_server *server, int socket); // a connected one, as a guest
 // An encoded control_reply; `last` ends the client's request. A client that is gone is no error.
 void control_server_reply(struct control_server *server, uint64_t client, struct bytes message, bool last);
 bool control_server_is_quiet(const struct control_server *server); // all that was replied has gone out

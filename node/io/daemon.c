@@ -16,6 +16,7 @@
 #include "node/io/control_server.h"
 #include "node/io/daemon_options.h"
 #include "node/io/gap.h"
+#include "node/io/http/annex.h"
 #include "node/io/interfaces.h"
 #include "node/io/memory.h"
 #include "node/io/notice.h"
@@ -50,6 +51,7 @@ struct daemon {
     struct runner_peer runner;
     struct output output;
     struct control_server control;
+    struct annex *annex; // NULL: no HTTP
     struct udp udp;
     struct tcp tcp;
     struct timer timer;
@@ -189,6 +191,7 @@ static void open_doors(struct daemon *daemon)
     daemon->is_loaded = true;
     runner_peer_start(&daemon->runner);
     control_server_start(&daemon->control);
+    annex_start(daemon->annex);
     tcp_start(&daemon->tcp);
     if (udp_start(&daemon->udp)) {
         notice_say(EFFECT_ERROR, "datagrams cannot be received");
@@ -301,6 +304,7 @@ static void before_sleep(uv_prepare_t *prepare)
 static void close_all(struct daemon *daemon)
 {
     runner_peer_close(&daemon->runner);
+    annex_close(daemon->annex);
     control_server_close(&daemon->control);
     tcp_close(&daemon->tcp);
     udp_close(&daemon->udp);
@@ -438,6 +442,9 @@ static void run(struct daemon *daemon, uint64_t generation)
 {
     listen_say(&daemon->listen);
     listen_save_ports(CHILD_NET_FD, &daemon->options.wish, &daemon->listen);
+    if (daemon->options.http.ip_size) // jobs go on without it
+        daemon->annex =
+            annex_open(&daemon->control, &daemon->options.http, &daemon->options.gate, CHILD_NET_FD);
     uv_signal_start(&daemon->terminate, terminated, SIGTERM);
     uv_prepare_start(&daemon->before_sleep, before_sleep);
     uv_timer_start(&daemon->beat, beat, 0, RUNNER_PEER_BEAT_MS);

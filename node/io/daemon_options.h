@@ -2,6 +2,7 @@
 #ifndef NODE_IO_DAEMON_OPTIONS_H
 #define NODE_IO_DAEMON_OPTIONS_H
 
+#include "node/io/http/gate.h"
 #include "node/io/listen.h"
 #include "proto/resources.h"
 
@@ -10,7 +11,9 @@ struct daemon_options {
     struct address seeds[LIMIT_ADDRESS_COUNT_MAX];
     size_t seed_count;
     bool has_no_beacon;
-    bool has_guests; // node/io/control_server.h
+    bool has_guests;     // node/io/control_server.h
+    struct address http; // zeroes: none is served
+    struct gate gate;    // its names
     struct resources_item resources[RESOURCES_COUNT_MAX];
     size_t resource_count;
     const char *discipline; // one of the words; NULL: none

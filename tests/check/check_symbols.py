@@ -27,7 +27,7 @@ ALLOWED = re.compile("|".join((
     r"v?snprintf|__v?snprintf_chk|qsort|bsearch",
     r"protobuf_c_\w+",
     r"crypto_(?!\w*(_keypair|_keygen)$)\w+", "crypto_sign_seed_keypair", # from a seed that is an argument
-    r"sodium_(memzero|memcmp|is_zero|increment|add|sub|compare|bin2hex|hex2bin|pad|unpad)",
+    r"sodium_(memzero|memcmp|is_zero|increment|add|sub|compare|bin2hex|hex2bin|bin2base64|pad|unpad)",
     r"__(popcount|clz|ctz|udiv|umod|div|mod|mul|mulo)[dt]i[234]", # arithmetic of the compiler
     r"_GLOBAL_OFFSET_TABLE_|__(asan|ubsan|sanitizer|gcov|llvm)_\w+",
 )))

@@ -142,7 +142,7 @@ static int deed_socketpair(struct world *world)
 {
     int fds[2];
     (void)world;
-    return outcome(socketpair(AF_UNIX, SOCK_STREAM, 0, fds));
+    return outcome(socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, fds));
 }
 
 static int deed_packet_socket(struct world *world)

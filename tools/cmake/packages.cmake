@@ -21,6 +21,8 @@ library(sqlite sqlite3 libsqlite3.a)
 library(yaml yaml-0.1 libyaml.a)
 library(jansson jansson libjansson.a)
 library(zstd libzstd libzstd.a)
+# It has no file for pkg-config, and is too small to be worth sharing.
+find_library(http_parser NAMES libhttp_parser.a http_parser REQUIRED)
 if(KATYDID_TESTS)
     pkg_check_modules(cmocka REQUIRED IMPORTED_TARGET cmocka)
 endif()

@@ -77,7 +77,7 @@ static void describe_lacks(const struct control_member *member, const struct res
         had.amount = resources_capacity(&member->capacity, had.name);
         if (had.amount >= demand->items[i].amount)
             continue;
-        print_append(out, "%s%s", joint, describe(&had, true).text);
+        buffer_add_format(out, "%s%s", joint, describe(&had, true).text);
         joint = " and ";
     }
 }
@@ -96,17 +96,17 @@ static int refuse(const struct definition *definition, const struct verdict *ver
     char job[NAME_JOB_ROOM];
     name_join_job(definition->namespace_name, definition->name, job);
     for (size_t i = 0; i < demand->count; i++)
-        print_append(&text, "%s%s", i ? " with " : "", describe(&demand->items[i], false).text);
-    print_append(&text, " fits no node%s; the nearest is %s with ",
-                 verdict->is_narrowed ? " that the job may run on" : "", verdict->nearest->name);
+        buffer_add_format(&text, "%s%s", i ? " with " : "", describe(&demand->items[i], false).text);
+    buffer_add_format(&text, " fits no node%s; the nearest is %s with ",
+                      verdict->is_narrowed ? " that the job may run on" : "", verdict->nearest->name);
     describe_lacks(verdict->nearest, demand, &text);
     if (verdict->silent)
-        print_append(&text, ", and %s has not told what it has", verdict->silent->name);
+        buffer_add_format(&text, ", and %s has not told what it has", verdict->silent->name);
     if (strcmp(lack->name, RESOURCES_SLOTS) == 0)
-        print_append(&text, "; demand less, or start an agent with --slots %u", (unsigned)lack->amount);
+        buffer_add_format(&text, "; demand less, or start an agent with --slots %u", (unsigned)lack->amount);
     else
-        print_append(&text, "; demand less, or start an agent with --resource %s",
-                     describe(lack, false).text);
+        buffer_add_format(&text, "; demand less, or start an agent with --resource %s",
+                          describe(lack, false).text);
     print_failure("%s: %.*s", name_short_job(job), (int)text.size, (const char *)text.data);
     buffer_deinit(&text);
     return COMMAND_FAILED;

@@ -167,7 +167,7 @@ void job_view_when(const struct definition *definition, const struct zone_file *
     }
     if (has_cron && strcmp(definition->zone, zone->name) != 0) {
         const char *slash = strrchr(definition->zone, '/');
-        print_append(out, " (%s)", slash ? slash + 1 : definition->zone);
+        buffer_add_format(out, " (%s)", slash ? slash + 1 : definition->zone);
     }
     buffer_add_u8(out, 0);
 }
@@ -190,16 +190,16 @@ void job_view_where(const struct definition *definition, struct buffer *out)
     if (definition->node[0])
         buffer_add_text(out, definition->node);
     for (size_t i = 0; i < definition->where.count; i++)
-        print_append(out, "%s%s=%s", out->size > start ? ", " : "", definition->where.items[i].key,
-                     definition->where.items[i].value);
+        buffer_add_format(out, "%s%s=%s", out->size > start ? ", " : "", definition->where.items[i].key,
+                          definition->where.items[i].value);
     if (definition->prefer[0])
-        print_append(out, "%s%s first", out->size > start ? ", " : "", definition->prefer);
+        buffer_add_format(out, "%s%s first", out->size > start ? ", " : "", definition->prefer);
     for (size_t i = 0; i < definition->not_node_count; i++)
-        print_append(out, "%snot %s", out->size > start ? ", " : "", definition->not_nodes[i]);
+        buffer_add_format(out, "%snot %s", out->size > start ? ", " : "", definition->not_nodes[i]);
     if (out->size == start)
         buffer_add_text(out, spread.text[0] ? spread.text : "any");
     else if (spread.text[0])
-        print_append(out, ", %s", spread.text);
+        buffer_add_format(out, ", %s", spread.text);
     buffer_add_u8(out, 0);
 }
 

@@ -19,8 +19,8 @@ void trigger_view_text(const struct definition_trigger *trigger, const struct zo
         const struct print_text daily = job_daily_text(trigger->expression);
         buffer_add_text(out, daily.text[0] ? daily.text : trigger->expression);
     } else if (trigger->kind == DEFINITION_AT) {
-        print_append(out, "at %s%s", local_time_short(zone->zone, trigger->instants_ms[0], now_ms).text,
-                     trigger->instant_count > 1 ? " ..." : "");
+        buffer_add_format(out, "at %s%s", local_time_short(zone->zone, trigger->instants_ms[0], now_ms).text,
+                          trigger->instant_count > 1 ? " ..." : "");
     } else {
         trigger_text_print(trigger, text);
         buffer_add_text(out, text);

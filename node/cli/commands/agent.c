@@ -5,6 +5,7 @@
 #include <grp.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/cli/agent/option.h"
 #include "node/cli/agent/place.h"
@@ -12,10 +13,12 @@
 #include "node/cli/output/print.h"
 #include "node/core/queue/discipline.h"
 #include "node/io/capacity.h"
+#include "node/io/http/gate.h"
 #include "node/io/runner/runner.h"
 
 struct words {
-    const char *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + 3)]; // options and their values
+    const char
+        *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + GATE_NAME_COUNT_MAX + 4)]; // with values
     size_t count;
     char resources[RESOURCES_COUNT_MAX][RESOURCES_NAME_ROOM + RESOURCES_TEXT_ROOM];
 };
@@ -31,6 +34,29 @@ static int add_listen(const struct command_line *line, struct words *words)
             return print_usage("--listen %s: write a numeric address and a port, like 0.0.0.0:%d or [::]:%d",
                                text, OPTION_PORT_DEFAULT, OPTION_PORT_DEFAULT);
         words->items[words->count++] = "--listen";
+        words->items[words->count++] = text;
+    }
+    return COMMAND_DONE;
+}
+
+static int add_http(const struct command_line *line, struct words *words)
+{
+    struct address address;
+    const char *text = command_line_find(line, "http");
+    if (!text)
+        return command_line_has(line, "http-name") ? print_usage("--http-name needs --http") : COMMAND_DONE;
+    if (!gate_parse_address(text, &address))
+        return print_usage(
+            "--http %.60s: write a port, like %d, or a numeric address with one, like 0.0.0.0:%d", text,
+            GATE_PORT_DEFAULT, GATE_PORT_DEFAULT);
+    words->items[words->count++] = "--http";
+    words->items[words->count++] = text;
+    for (size_t i = 0; (text = command_line_find_nth(line, "http-name", i)); i++) {
+        if (i == GATE_NAME_COUNT_MAX)
+            return print_usage("--http-name: at most %d names", GATE_NAME_COUNT_MAX);
+        if (!text[0] || strpbrk(text, ":/ "))
+            return print_usage("--http-name %.60s: write a host name alone, like nas.lan", text);
+        words->items[words->count++] = "--http-name";
         words->items[words->count++] = text;
     }
     return COMMAND_DONE;
@@ -134,6 +160,8 @@ static int read_options(const struct command_line *line, struct words *words, st
 {
     struct places_wish *places = &options->places;
     int status = add_listen(line, words);
+    if (status == COMMAND_DONE)
+        status = add_http(line, words);
     if (status == COMMAND_DONE)
         status = add_capacity(line, words);
     if (status == COMMAND_DONE)

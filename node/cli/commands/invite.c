@@ -192,7 +192,7 @@ struct opening {
 static void add_labels(const struct labels *labels, struct buffer *out)
 {
     for (size_t i = 0; i < labels->count; i++)
-        print_append(out, "%s%s=%s", i ? " " : "", labels->items[i].key, labels->items[i].value);
+        buffer_add_format(out, "%s%s=%s", i ? " " : "", labels->items[i].key, labels->items[i].value);
     if (!labels->count)
         buffer_add(out, "-", 1);
     buffer_add_u8(out, 0);

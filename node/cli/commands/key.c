@@ -23,7 +23,7 @@ static void add_words(struct buffer *out, const char *title, const char *const *
         return;
     buffer_add_text(out, title);
     for (size_t i = 0; i < count; i++)
-        print_append(out, " %s", words[i]);
+        buffer_add_format(out, " %s", words[i]);
     buffer_add_text(out, count ? "; " : " none; ");
 }
 
@@ -33,7 +33,7 @@ static void describe_scope(const struct scope *scope, struct buffer *out)
     add_words(out, "actions", scope->actions, scope->action_count);
     add_words(out, "users", scope->users, scope->user_count);
     for (size_t i = 0; i < scope->labels.count; i++)
-        print_append(out, "nodes %s=%s; ", scope->labels.items[i].key, scope->labels.items[i].value);
+        buffer_add_format(out, "nodes %s=%s; ", scope->labels.items[i].key, scope->labels.items[i].value);
     if (out->size == 0)
         buffer_add_text(out, "everything; ");
     out->size -= 2;

@@ -191,7 +191,7 @@ static void print_names(const char *title, const json_t *names, const char *afte
 {
     struct buffer text = {0};
     for (size_t i = 0; i < json_array_size(names); i++)
-        print_append(&text, "%s%s", i ? ", " : "", json_string_value(json_array_get(names, i)));
+        buffer_add_format(&text, "%s%s", i ? ", " : "", json_string_value(json_array_get(names, i)));
     buffer_add_u8(&text, 0);
     if (json_array_size(names))
         print_line("%-9s %s%s", title, (const char *)text.data, after);

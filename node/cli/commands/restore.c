@@ -355,7 +355,7 @@ static void print_missing(json_t *names)
 {
     struct buffer text = {0};
     for (size_t i = 0; i < json_array_size(names); i++)
-        print_append(&text, " %s", json_string_value(json_array_get(names, i)));
+        buffer_add_format(&text, " %s", json_string_value(json_array_get(names, i)));
     if (text.size) {
         print_line("missing   %.*s", (int)text.size, (const char *)text.data);
         print_line("           one that still runs: katydid rejoin ADDRESS");

@@ -213,10 +213,11 @@ static void print_day(struct overview *overview)
                        : 0;
     for (int status = LEDGER_OK; status > LEDGER_OPEN; status--)
         if (day.counts[status])
-            print_append(&text, "%s%llu %s", text.size ? ", " : "", (unsigned long long)day.counts[status],
-                         ledger_status_text((enum ledger_status)status));
-    print_append(&text, "%s%s", text.size ? "" : "nothing has ended",
-                 twice ? print_format("; %zu ran twice", twice).text : "");
+            buffer_add_format(&text, "%s%llu %s", text.size ? ", " : "",
+                              (unsigned long long)day.counts[status],
+                              ledger_status_text((enum ledger_status)status));
+    buffer_add_format(&text, "%s%s", text.size ? "" : "nothing has ended",
+                      twice ? print_format("; %zu ran twice", twice).text : "");
     buffer_add_u8(&text, 0);
     // Of a busy fleet a shorter time is summed up.
     const struct print_text span = print_relative(day.since_ms, clock_wall_ms());
@@ -229,8 +230,8 @@ static void print_next(const struct overview *overview)
 {
     struct buffer text = {0};
     for (const struct noted *job = overview->next; job < overview->next + NEXT_COUNT && job->at_ms; job++)
-        print_append(&text, "%s%s %s", text.size ? ", " : "", name_short_job(job->name),
-                     print_relative(MAX_OF(job->at_ms, clock_wall_ms()), clock_wall_ms()).text);
+        buffer_add_format(&text, "%s%s %s", text.size ? ", " : "", name_short_job(job->name),
+                          print_relative(MAX_OF(job->at_ms, clock_wall_ms()), clock_wall_ms()).text);
     buffer_add_u8(&text, 0);
     if (text.data[0])
         wrap_line("  next       ", (const char *)text.data, 13);

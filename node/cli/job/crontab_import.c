@@ -69,15 +69,15 @@ void crontab_import_note(struct crontab_import *import, const char *format, ...)
     char text[SENTENCE_ROOM];
     FORMAT_TEXT(text, format);
     if (!import->notes.size || !memmem(import->notes.data, import->notes.size, text, strlen(text)))
-        print_append(&import->notes, "%s\n", text);
+        buffer_add_format(&import->notes, "%s\n", text);
 }
 
 static void map_line(const struct reading *reading, const char *became)
 {
     struct crontab_import *import = reading->import;
     if (reading->item->line)
-        print_append(&import->map, "%s:%zu: ", reading->source->path, reading->item->line);
-    print_append(&import->map, "%s\n    -> %s\n", shorten(import, reading->item->text), became);
+        buffer_add_format(&import->map, "%s:%zu: ", reading->source->path, reading->item->line);
+    buffer_add_format(&import->map, "%s\n    -> %s\n", shorten(import, reading->item->text), became);
 }
 
 // Of the line that was just mapped.
@@ -86,7 +86,7 @@ PRINTF_LIKE(2, 3) static void remark(const struct reading *reading, const char *
     char text[SENTENCE_ROOM];
     FORMAT_TEXT(text, format);
     add_comment(&reading->import->yaml, text);
-    print_append(&reading->import->map, "       %s\n", text);
+    buffer_add_format(&reading->import->map, "       %s\n", text);
 }
 
 static void note_line(const struct reading *reading, const char *text)
@@ -110,7 +110,7 @@ static void leave(const struct reading *reading, const char *why)
 
 void crontab_import_leave(struct crontab_import *import, const char *what, const char *why)
 {
-    print_append(&import->map, "%s\n    -> not carried over: %s\n", what, why);
+    buffer_add_format(&import->map, "%s\n    -> not carried over: %s\n", what, why);
     crontab_import_note(import, "%s is not carried over: %s", what, why);
     import->left_count++;
     import->line_count++;

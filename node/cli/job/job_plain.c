@@ -169,7 +169,7 @@ static void print_number(struct buffer *out, const struct job_plain *plain, cons
     if (!number)
         return;
     yaml_writer_key(out, plain->key);
-    print_append(out, "%u\n", (unsigned)number - (plain->kind == JOB_PLAIN_LEVEL));
+    buffer_add_format(out, "%u\n", (unsigned)number - (plain->kind == JOB_PLAIN_LEVEL));
 }
 
 static void print_milli(struct buffer *out, const struct job_plain *plain, const void *in)
@@ -179,7 +179,7 @@ static void print_milli(struct buffer *out, const struct job_plain *plain, const
     if (!milli)
         return;
     yaml_writer_key(out, plain->key);
-    print_append(out, "%.7g\n", milli / 1000.0);
+    buffer_add_format(out, "%.7g\n", milli / 1000.0);
 }
 
 static void print_one(struct buffer *out, const struct job_plain *plain, const void *in)

@@ -163,17 +163,17 @@ void job_spread_print(struct buffer *out, const struct definition *definition)
     if (!parts->kind && definition->spread == DEFINITION_SPREAD_ONE)
         return;
     yaml_writer_key(out, "spread");
-    print_append(out, "%s\n", job_spread_word(definition).text);
+    buffer_add_format(out, "%s\n", job_spread_word(definition).text);
     if (parts->kind != PARTS_ROLLING)
         return;
     yaml_writer_key(out, "rolling");
     buffer_add_text(out, "{");
     if (parts->canary_count)
-        print_append(out, "canary: %u, ", (unsigned)parts->canary_count);
-    print_append(out, "batch: %s", describe_batch(parts).text);
+        buffer_add_format(out, "canary: %u, ", (unsigned)parts->canary_count);
+    buffer_add_format(out, "batch: %s", describe_batch(parts).text);
     yaml_writer_span_entry(out, &shown, "wait", parts->wait_ms);
     if (parts->failed_percent)
-        print_append(out, ", max_failures: %u%%", (unsigned)parts->failed_percent);
+        buffer_add_format(out, ", max_failures: %u%%", (unsigned)parts->failed_percent);
     buffer_add_text(out, "}\n");
 }
 

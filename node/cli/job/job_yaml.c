@@ -297,10 +297,10 @@ static void add_retry(struct buffer *out, const struct definition *definition)
         return;
     yaml_writer_key(out, "retry");
     yaml_writer_entry(out, &shown, "times");
-    print_append(out, "%u", (unsigned)definition->retry_times);
+    buffer_add_format(out, "%u", (unsigned)definition->retry_times);
     yaml_writer_span_entry(out, &shown, "delay", definition->retry_delay_ms);
     if (definition->retry_growth_milli) // 32 bits have ten digits, so none is rounded away
-        print_append(out, ", growth: %.10g", definition->retry_growth_milli / 1000.0);
+        buffer_add_format(out, ", growth: %.10g", definition->retry_growth_milli / 1000.0);
     if (definition->retry_is_linear)
         buffer_add_text(out, ", growth: linear");
     yaml_writer_span_entry(out, &shown, "jitter", definition->retry_jitter_ms);
@@ -317,7 +317,7 @@ static void add_group(struct buffer *out, const struct definition_group *group)
     yaml_writer_key(out, "group");
     yaml_writer_text_entry(out, &shown, "name", group->name);
     yaml_writer_entry(out, &shown, "limit");
-    print_append(out, "%u", (unsigned)group->limit);
+    buffer_add_format(out, "%u", (unsigned)group->limit);
     yaml_writer_text_entry(out, &shown, "per", group->per);
     buffer_add_text(out, "}\n");
 }
@@ -331,7 +331,7 @@ static void add_keep(struct buffer *out, const struct definition *definition)
     yaml_writer_span_entry(out, &shown, "for", definition->keep_ms);
     if (definition->keep_runs) {
         yaml_writer_entry(out, &shown, "runs");
-        print_append(out, "%u", (unsigned)definition->keep_runs);
+        buffer_add_format(out, "%u", (unsigned)definition->keep_runs);
     }
     buffer_add_text(out, "}\n");
 }

@@ -57,11 +57,11 @@ void yaml_writer_value(struct buffer *out, const char *text)
         size_t size = terminal_decode(rest, &c);
         assert(size); // definitions hold valid UTF-8
         if (c == '"' || c == '\\')
-            print_append(out, "\\%c", (char)c);
+            buffer_add_format(out, "\\%c", (char)c);
         else if (c == '\n' || c == '\t')
-            print_append(out, "\\%c", c == '\n' ? 'n' : 't');
+            buffer_add_format(out, "\\%c", c == '\n' ? 'n' : 't');
         else if (needs_escape(c))
-            print_append(out, c < 0x100 ? "\\x%02" PRIx32 : "\\u%04" PRIx32, c);
+            buffer_add_format(out, c < 0x100 ? "\\x%02" PRIx32 : "\\u%04" PRIx32, c);
         else
             buffer_add(out, rest.data, size);
         rest = bytes_of(rest.data + size, rest.size - size);
@@ -92,7 +92,7 @@ void yaml_writer_values(struct buffer *out, const char *const *texts, size_t cou
 
 void yaml_writer_key(struct buffer *out, const char *key)
 {
-    print_append(out, INDENT "%s: ", key);
+    buffer_add_format(out, INDENT "%s: ", key);
 }
 
 void yaml_writer_text(struct buffer *out, const char *key, const char *text)
@@ -145,7 +145,7 @@ void yaml_writer_duration(struct buffer *out, const char *key, uint64_t ms)
 void yaml_writer_number(struct buffer *out, const char *key, uint64_t number)
 {
     if (number)
-        print_append(out, INDENT "%s: %" PRIu64 "\n", key, number);
+        buffer_add_format(out, INDENT "%s: %" PRIu64 "\n", key, number);
 }
 
 void yaml_writer_labels(struct buffer *out, const struct labels *labels)
@@ -168,7 +168,7 @@ void yaml_writer_instant(struct buffer *out, int64_t at_ms)
 
 void yaml_writer_entry(struct buffer *out, size_t *shown, const char *key)
 {
-    print_append(out, "%s%s: ", (*shown)++ ? ", " : "{", key);
+    buffer_add_format(out, "%s%s: ", (*shown)++ ? ", " : "{", key);
 }
 
 void yaml_writer_text_entry(struct buffer *out, size_t *shown, const char *key, const char *text)
@@ -200,6 +200,6 @@ void yaml_writer_bits_entry(struct buffer *out, size_t *shown, uint32_t bits, co
     yaml_writer_entry(out, shown, "on");
     for (size_t i = 0; bits >> i; i++)
         if (bits >> i & 1)
-            print_append(out, "%s%s", listed++ ? ", " : "[", words[i]);
+            buffer_add_format(out, "%s%s", listed++ ? ", " : "[", words[i]);
     buffer_add_text(out, "]");
 }

@@ -83,7 +83,7 @@ PRINTF_LIKE(3, 4) static void add_option(struct delivery *delivery, const char *
     FORMAT_TEXT(value, format);
     for (char *c = value; (c = strpbrk(c, "\"\\"));)
         *c = '?';
-    print_append(&delivery->options, "%s = \"%s\"\n", name, value);
+    buffer_add_format(&delivery->options, "%s = \"%s\"\n", name, value);
 }
 
 static bool run_curl(struct delivery *delivery)
@@ -169,9 +169,9 @@ static void write_mail(struct delivery *delivery, const char *from, const char *
     clock_entropy(id, sizeof id);
     strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S +0000", gmtime_r(&now, &parts));
     if (from)
-        print_append(&mail, "From: katydid <%s>\n", from);
-    print_append(&mail, "To: %s\nSubject: %s\nDate: %s\nMessage-ID: <%s@katydid.invalid>\n",
-                 delivery->destination->to, letter->title, date, print_hex(id, sizeof id).text);
+        buffer_add_format(&mail, "From: katydid <%s>\n", from);
+    buffer_add_format(&mail, "To: %s\nSubject: %s\nDate: %s\nMessage-ID: <%s@katydid.invalid>\n",
+                      delivery->destination->to, letter->title, date, print_hex(id, sizeof id).text);
     buffer_add_text(&mail, "Auto-Submitted: auto-generated\nMIME-Version: 1.0\n"
                            "Content-Type: text/plain; charset=utf-8\nContent-Transfer-Encoding: 8bit\n\n");
     buffer_add(&mail, letter->text.data, letter->text.size);

@@ -213,17 +213,17 @@ static void add_facts(const struct news *news, const struct findings *found, str
 {
     const struct control_run *bad = &found->bad, *row = find_culprit(found);
     struct buffer line = {0};
-    print_append(&line, "%s %s", hash_is_zero(&bad->cause) ? "due" : "begun",
-                 time_text(bad->status ? bad->due_ms : news->bad_ms).text);
+    buffer_add_format(&line, "%s %s", hash_is_zero(&bad->cause) ? "due" : "begun",
+                      time_text(bad->status ? bad->due_ms : news->bad_ms).text);
     if (bad->count > 1)
-        print_append(&line, " to %s", time_text(bad->last_due_ms).text);
+        buffer_add_format(&line, " to %s", time_text(bad->last_due_ms).text);
     if (row->started_ms && row->ended_ms > row->started_ms)
-        print_append(&line, ", took %s", print_duration(row->ended_ms - row->started_ms).text);
+        buffer_add_format(&line, ", took %s", print_duration(row->ended_ms - row->started_ms).text);
     if (row->attempt > 1)
-        print_append(&line, ", %u attempts", (unsigned)row->attempt);
+        buffer_add_format(&line, ", %u attempts", (unsigned)row->attempt);
     if (found->in_a_row > 1)
-        print_append(&line, ", %s%llu times in a row", found->is_row_whole ? "" : "at least ",
-                     (unsigned long long)found->in_a_row);
+        buffer_add_format(&line, ", %s%llu times in a row", found->is_row_whole ? "" : "at least ",
+                          (unsigned long long)found->in_a_row);
     add_harmless(letter, buffer_view(&line));
     buffer_deinit(&line);
     const char *reason = news->status == LEDGER_BLOCKED && found->problem[0] ? found->problem

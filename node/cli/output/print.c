@@ -84,13 +84,6 @@ char *print_new(const char *format, ...)
     return text;
 }
 
-void print_append(struct buffer *out, const char *format, ...)
-{
-    char text[2048];
-    FORMAT_TEXT(text, format);
-    buffer_add_text(out, text);
-}
-
 static struct print_text print_units(const char *sign, uint64_t amount, uint64_t part_count,
                                      const char units[3])
 {

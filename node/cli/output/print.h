@@ -32,8 +32,6 @@ void print_lines(struct bytes text);
 // printf into memory; nothing is made harmless here.
 struct print_text print_format(const char *format, ...) PRINTF_LIKE(1, 2); // cut to size
 char *print_new(const char *format, ...) PRINTF_LIKE(1, 2);                // free() it
-void print_append(struct buffer *out, const char *format, ...)
-    PRINTF_LIKE(2, 3); // at most 2 KiB, without its end
 
 struct print_text print_duration(int64_t ms); // "2 ms", "8.1s", "3m40s", "2h05m", "3d4h"
 // "in 90s", "26h ago", "in 2d", "now": rounded, in the largest unit of which there are two.

@@ -121,7 +121,7 @@ static void print_share(const struct resources_item *whole, uint64_t amount, str
     part.amount = amount;
     resources_print(&part, true, used);
     resources_print(whole, true, all);
-    print_append(out, "%s %s/%s", whole->name, used, all);
+    buffer_add_format(out, "%s %s/%s", whole->name, used, all);
 }
 
 void turn_print_used(const struct control_queue *queue, struct buffer *out)

@@ -4,7 +4,7 @@
 // capabilities, cannot be dumped or traced, gains no rights by exec, reaches no file but those below
 // DIR/net (Landlock) and is refused by a system call filter (seccomp):
 //   ended by SIGSYS, which the runner counts: exec, fork, ptrace, reading other processes, new sockets
-//     other than IPv4, IPv6 and netlink, namespaces, mounts, modules, keys, bpf;
+//     other than IPv4, IPv6, netlink and pairs of streams, namespaces, mounts, modules, keys, bpf;
 //   EPERM, because libraries may try: changing modes and owners, signals to others, ioctls that type
 //     into a terminal, memory that becomes executable;
 //   ENOSYS, as of an older kernel, where libraries have another way: io_uring, and clone3, for which the

@@ -90,7 +90,8 @@ static const struct rule RULES[] = {
     {__NR_socket, PASS, EQUAL, 0, AF_INET6},
     {__NR_socket, PASS, EQUAL, 0, AF_NETLINK},
     {__NR_socket, END, ALWAYS, 0, 0},
-    {__NR_socketpair, END, ALWAYS, 0, 0},
+    {__NR_socketpair, END, OTHER_THAN, 0, AF_UNIX},
+    {__NR_socketpair, END, OTHER_THAN, 1, SOCK_STREAM | SOCK_CLOEXEC}, // which reaches nobody but its twin
     // Ways around this filter, and much kernel for little use.
     {__NR_io_uring_setup, ENOSYS_, ALWAYS, 0, 0}, // libuv asks from 1.45 on
     {__NR_io_uring_enter, END, ALWAYS, 0, 0},

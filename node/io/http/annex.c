@@ -1,0 +1,141 @@
+#include "node/io/http/annex.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "node/io/http/site.h"
+#include "node/io/notice.h"
+#include "node/io/socket.h"
+
+enum { NICE = 19 };
+
+struct annex {
+    struct site site; // with `loop` and `stop`, the thread's while it runs
+    uv_loop_t loop;
+    uv_async_t stop;
+    uv_thread_t thread;
+    bool is_started;
+    struct control_server *server;
+    int handover[2];  // a pipe: numbers of descriptors, for the server
+    uv_poll_t handed; // on the server's loop
+};
+
+static int connect_to_server(void *context)
+{
+    struct annex *annex = context;
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        return -errno;
+    if (write(annex->handover[1], &ends[1], sizeof ends[1]) != sizeof ends[1])
+        close(ends[1]); // which the other end will hear
+    return ends[0];
+}
+
+static void handed(uv_poll_t *poll, int status, int events)
+{
+    struct annex *annex = poll->data;
+    int socket;
+    (void)status, (void)events;
+    if (read(annex->handover[0], &socket, sizeof socket) == sizeof socket)
+        control_server_adopt(annex->server, socket);
+}
+
+static void close_site(uv_async_t *stop)
+{
+    struct annex *annex = stop->data;
+    site_close(&annex->site);
+    uv_close((uv_handle_t *)stop, NULL);
+}
+
+static void serve(void *context)
+{
+    struct annex *annex = context;
+    (void)setpriority(PRIO_PROCESS, 0, NICE); // in Linux, of this thread alone
+    uv_run(&annex->loop, UV_RUN_DEFAULT);
+}
+
+static void say_where(const struct address *address)
+{
+    char text[ADDRESS_TEXT_ROOM];
+    address_print(address, text);
+    notice_say(EFFECT_INFO, "serving http://%s; `katydid web --token` prints its token", text);
+    if (!socket_is_local(address))
+        notice_say(EFFECT_WARNING,
+                   "HTTP is not encrypted: whoever can listen on the way to %s learns the token, and "
+                   "can read all jobs and their output",
+                   text);
+}
+
+struct annex *annex_open(struct control_server *server, const struct address *address,
+                         const struct gate *gate, int net_directory)
+{
+    struct annex *annex = base_alloc(1, sizeof *annex);
+    char text[ADDRESS_TEXT_ROOM];
+    *annex =
+        (struct annex){.site = {.gate = *gate, .gateway = {.connect = connect_to_server, .context = annex}},
+                       .server = server};
+    int result = gate_keep_token(net_directory, annex->site.gate.token);
+    if (result || pipe2(annex->handover, O_CLOEXEC | O_NONBLOCK) || uv_loop_init(&annex->loop)) {
+        notice_say(EFFECT_ERROR, "no HTTP: DIR/net/" GATE_TOKEN_FILE ": %s",
+                   strerror(result ? -result : errno));
+        free(annex);
+        return NULL;
+    }
+    uv_async_init(&annex->loop, &annex->stop, close_site);
+    uv_poll_init(server->loop, &annex->handed, annex->handover[0]);
+    annex->stop.data = annex->handed.data = annex;
+    result = site_open(&annex->site, &annex->loop, address);
+    if (!result) {
+        say_where(&annex->site.http.address);
+        return annex;
+    }
+    address_print(address, text);
+    notice_say(EFFECT_ERROR, "no HTTP: %s: %s; choose another with --http", text, uv_strerror(result));
+    annex_close(annex);
+    return NULL;
+}
+
+// The thread is no place for signals; it inherits a mask that blocks them all.
+void annex_start(struct annex *annex)
+{
+    sigset_t all, before;
+    if (!annex)
+        return;
+    uv_poll_start(&annex->handed, UV_READABLE, handed);
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    annex->is_started = uv_thread_create(&annex->thread, serve, annex) == 0;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (!annex->is_started)
+        notice_say(EFFECT_ERROR, "no HTTP: there is no room for another thread");
+}
+
+static void annex_free(uv_handle_t *handle)
+{
+    struct annex *annex = handle->data;
+    for (int socket; read(annex->handover[0], &socket, sizeof socket) == sizeof socket;)
+        close(socket);
+    close(annex->handover[0]);
+    close(annex->handover[1]);
+    free(annex);
+}
+
+void annex_close(struct annex *annex)
+{
+    if (!annex)
+        return;
+    uv_async_send(&annex->stop);
+    if (annex->is_started)
+        uv_thread_join(&annex->thread);
+    else
+        uv_run(&annex->loop, UV_RUN_DEFAULT);
+    int result = uv_loop_close(&annex->loop);
+    assert(result == 0);
+    uv_close((uv_handle_t *)&annex->handed, annex_free);
+}

@@ -1,0 +1,27 @@
+// format.h - how the replies of one answer become the body of one response.
+//
+//   format_json    {"replies":[{"run":{...}},{"story":{...}}],"end":{"exit_status":0,...}}
+//   format_events  server-sent events: the name of the part and its JSON, and at last the event `end`
+//   format_text    what a run wrote, as it is
+#ifndef NODE_IO_HTTP_FORMAT_H
+#define NODE_IO_HTTP_FORMAT_H
+
+#include "proto/control.h"
+
+struct format_body {
+    struct buffer text; // not sent yet
+    const char *only;   // the fields that were asked for; NULL: all
+    size_t reply_count; // before the one that is added
+    void *state;        // the format's own, NULL at first; given to free()
+};
+
+struct format {
+    const char *type; // of the content
+    void (*add)(struct format_body *body, const struct control_reply *reply);
+    void (*end)(struct format_body *body, const struct control_reply *end); // of the kind CONTROL_REPLY_END
+    const char *heartbeat; // says nothing, and keeps a silent connection open; NULL: there is no such thing
+};
+
+extern const struct format format_json, format_events, format_text;
+
+#endif

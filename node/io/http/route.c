@@ -1,0 +1,193 @@
+#include "node/io/http/route.h"
+
+#include <jansson.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PART(kind) (1u << CONTROL_REPLY_##kind)
+#define LOCAL                                                                                                \
+    {                                                                                                        \
+        "local", "ask no other node", false                                                                  \
+    }
+#define OF_RUN                                                                                               \
+    {                                                                                                        \
+        "run", "the id of a run, or how it begins", false                                                    \
+    }
+
+// clang-format off
+static const struct route ROUTES[] = {
+    {"/v1/status", "This node, and what in the fleet needs a person", CONTROL_STATUS, PART(STATUS), &format_json,
+     ROUTE_ENDS, {LOCAL}},
+    {"/v1/members", "The nodes, as this one sees them", CONTROL_MEMBERS, PART(MEMBER), &format_json, ROUTE_ENDS,
+     {{0}}},
+    {"/v1/jobs", "The jobs, by name", CONTROL_JOBS, PART(JOB), &format_json, ROUTE_ENDS,
+     {LOCAL}},
+    {"/v1/job", "One job, with its pauses and conflicts", CONTROL_JOB, PART(JOB), &format_json, ROUTE_ENDS,
+     {{"job", "its name", true}, LOCAL}},
+    {"/v1/owner", "Who owns a job, and who keeps its records", CONTROL_OWNER, PART(OWNER), &format_json, ROUTE_ENDS,
+     {{"job", "its name", true}, {"names", "as if these nodes were dead", false}}},
+    {"/v1/queue", "What runs and waits on each node", CONTROL_QUEUE, PART(QUEUE) | PART(TURN), &format_json, ROUTE_ENDS,
+     {{"job", "of this job alone", false}, {"names", "of these nodes alone", false},
+      {"limit", "runs of each node", false}, LOCAL}},
+    {"/v1/runs", "What became of each due time, the newest first", CONTROL_RUNS, PART(RUN), &format_json, ROUTE_ENDS,
+     {{"job", "of this job alone", false}, OF_RUN, {"since_ms", "due since then", false},
+      {"limit", "so many at most", false}, {"failed", "those that did not end well", false},
+      {"duplicates", "those that ran more than once", false}, LOCAL}},
+    {"/v1/why", "The story of a due time", CONTROL_WHY, PART(WHY) | PART(RUN) | PART(STORY), &format_json, ROUTE_ENDS,
+     {{"job", "its job", false}, {"at_ms", "the due time; else the last", false}, OF_RUN, LOCAL}},
+    {"/v1/logs", "What a run wrote; of a due time with parts, those", CONTROL_LOGS, PART(LOG) | PART(RUN), &format_json,
+     ROUTE_ENDS, {{"job", "its last run", false}, OF_RUN, LOCAL}},
+    {"/v1/logs/text", "What a run wrote, as it is", CONTROL_LOGS, 0, &format_text, ROUTE_ENDS,
+     {{"job", "its last run", false}, OF_RUN, LOCAL}},
+    {"/v1/logs/events", "What a run wrote and writes, until it ends", CONTROL_LOGS, PART(LOG) | PART(RUN),
+     &format_events, ROUTE_FOLLOWS, {{"job", "its last run", false}, OF_RUN}},
+    {"/v1/authority", "The signed records that say who may sign, and who is a node", CONTROL_AUTHORITY, PART(RECORD),
+     &format_json, ROUTE_ENDS, {{"from_number", "from this entry on", false}}},
+    {"/v1/records", "Hands over records that an operator has signed; answered when they are durable", CONTROL_PUT,
+     PART(PUT), &format_json, ROUTE_ENDS, {{0}}},
+};
+// clang-format on
+
+const struct route *route_at(size_t index)
+{
+    return index < COUNT_OF(ROUTES) ? &ROUTES[index] : NULL;
+}
+
+const struct route *route_find(const char *path)
+{
+    for (size_t i = 0; i < COUNT_OF(ROUTES); i++)
+        if (strcmp(ROUTES[i].path, path) == 0)
+            return &ROUTES[i];
+    return NULL;
+}
+
+const char *route_method(const struct route *route)
+{
+    return route->kind == CONTROL_PUT ? "POST" : "GET";
+}
+
+struct reading {
+    const struct route *route;
+    struct http_client *client;
+    struct arena arena;
+    struct control_request request;
+    const char *only;
+    bool is_given[ROUTE_PARAMETER_COUNT_MAX];
+};
+
+// Up to one of `ends`, in the arena, with a zero behind it. A % that begins no byte stands for itself.
+static struct bytes unescape(const char **text, const char *ends, struct arena *arena)
+{
+    const char *at = *text, *end = at + strcspn(at, ends);
+    uint8_t *start = arena_take(arena, (size_t)(end - at) + 1, 1), *out = start;
+    for (; at < end; at++) {
+        bool is_byte = *at == '%' && hex_digit(at[1]) >= 0 && hex_digit(at[2]) >= 0;
+        *out++ = (uint8_t)(is_byte ? 16 * hex_digit(at[1]) + hex_digit(at[2]) : *at == '+' ? ' ' : *at);
+        at += is_byte ? 2 : 0;
+    }
+    *out = 0;
+    *text = end + (*end == '=');
+    return bytes_of(start, (size_t)(out - start));
+}
+
+static bool take_parameter(struct reading *reading, struct bytes name, struct bytes value)
+{
+    const struct route_parameter *parameters = reading->route->parameters;
+    if (bytes_equal(name, bytes_of_text("fields"))) {
+        reading->only = (const char *)value.data;
+        return true;
+    }
+    for (size_t i = 0; i < ROUTE_PARAMETER_COUNT_MAX && parameters[i].name; i++) {
+        if (!bytes_equal(name, bytes_of_text(parameters[i].name)))
+            continue;
+        reading->is_given[i] =
+            control_request_set(&reading->request, parameters[i].name, value, &reading->arena);
+        if (!reading->is_given[i])
+            http_refuse(reading->client, 400, "%s cannot have that value; /openapi.json says which it can",
+                        parameters[i].name);
+        return reading->is_given[i];
+    }
+    http_refuse(reading->client, 400, "%s has no %s; /openapi.json says which parameters it has",
+                reading->route->path, name_is_valid(name) ? (const char *)name.data : "such parameter");
+    return false;
+}
+
+static bool take_query(struct reading *reading, const char *query)
+{
+    for (query += strspn(query, "&"); *query; query += strspn(query, "&")) {
+        const struct bytes name = unescape(&query, "=&", &reading->arena);
+        if (!take_parameter(reading, name, unescape(&query, "&", &reading->arena)))
+            return false;
+    }
+    for (size_t i = 0; i < ROUTE_PARAMETER_COUNT_MAX; i++) {
+        const struct route_parameter *parameter = &reading->route->parameters[i];
+        if (parameter->is_required && !reading->is_given[i]) {
+            http_refuse(reading->client, 400, "%s needs ?%s=...", reading->route->path, parameter->name);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool decode_record(const json_t *text, struct arena *arena, struct bytes *ret)
+{
+    size_t size = json_string_length(text);
+    uint8_t *data = arena_take(arena, size + 1, 1);
+    ret->data = data;
+    return size &&
+           !sodium_base642bin(data, MIN_OF(size, (size_t)LIMIT_RECORD_SIZE_MAX), json_string_value(text),
+                              size, NULL, &ret->size, NULL, sodium_base64_VARIANT_ORIGINAL);
+}
+
+static bool take_records(struct reading *reading, struct bytes body)
+{
+    json_t *document =
+        body.size ? json_loadb((const char *)body.data, body.size, JSON_REJECT_DUPLICATES, NULL) : NULL;
+    const json_t *list = json_object_get(document, "records");
+    size_t count = json_array_size(list);
+    bool holds = count && count <= CONTROL_RECORD_COUNT_MAX;
+    struct bytes *records = holds ? arena_take(&reading->arena, count, sizeof *records) : NULL;
+    for (size_t i = 0; holds && i < count; i++)
+        holds = decode_record(json_array_get(list, i), &reading->arena, &records[i]);
+    json_decref(document);
+    reading->request.records = records;
+    reading->request.record_count = count;
+    if (!holds)
+        http_refuse(reading->client, 400,
+                    "the body has to be {\"records\":[...]}: 1 to %d signed records in base64",
+                    CONTROL_RECORD_COUNT_MAX);
+    return holds;
+}
+
+bool route_read(const struct route *route, struct http_client *client, const struct http_request *request,
+                struct route_call *ret_call)
+{
+    struct reading reading = {
+        .route = route,
+        .client = client,
+        .arena.ceiling = SIZE_MAX, // head and body are bounded
+        .request = {.kind = route->kind, .job = "", .run = "", .follow = route->life == ROUTE_FOLLOWS}};
+    bool holds = take_query(&reading, request->query) &&
+                 (route->kind != CONTROL_PUT || take_records(&reading, request->body));
+    if (holds) {
+        *ret_call =
+            (struct route_call){.route = route, .only = reading.only ? base_copy_text(reading.only) : NULL};
+        control_request_encode(&reading.request, &ret_call->request);
+    }
+    arena_deinit(&reading.arena);
+    return holds;
+}
+
+void route_call_deinit(struct route_call *call)
+{
+    buffer_deinit(&call->request);
+    free(call->only);
+    call->only = NULL;
+}
+
+bool route_call_equal(const struct route_call *a, const struct route_call *b)
+{
+    return a->route == b->route && bytes_equal(buffer_view(&a->request), buffer_view(&b->request)) &&
+           (a->only && b->only ? strcmp(a->only, b->only) == 0 : a->only == b->only);
+}

@@ -1,0 +1,65 @@
+#include "node/io/http/site.h"
+
+#include <string.h>
+
+#include "node/io/http/openapi.h"
+
+static bool is_for_person(const struct http_request *request)
+{
+    return strncmp(request->path, SITE_PERSON_PATH, strlen(SITE_PERSON_PATH)) == 0;
+}
+
+static bool admit(struct http *http, struct http_client *client, const struct http_request *request)
+{
+    struct site *site = CONTAINER_OF(http, struct site, http);
+    bool needs_token = is_for_person(request) || route_find(request->path);
+    if (!gate_admit(&site->gate, client, request, needs_token))
+        return false;
+    if (needs_token)
+        site->used_ms = uv_now(http->listener.loop);
+    return true;
+}
+
+static void serve_openapi(struct http_client *client)
+{
+    struct buffer text = {0};
+    openapi_write(&text);
+    http_respond(client, &(struct http_head){200, "application/json", NULL}, buffer_view(&text));
+    buffer_deinit(&text);
+}
+
+static void serve(struct http *http, struct http_client *client, const struct http_request *request)
+{
+    struct site *site = CONTAINER_OF(http, struct site, http);
+    const struct route *route = route_find(request->path);
+    const char *method = route ? route_method(route) : "GET";
+    struct route_call call;
+    if (is_for_person(request) && site->serve_person)
+        site->serve_person(site, client, request);
+    else if (is_for_person(request))
+        http_refuse(client, 404,
+                    "an agent holds no key of a person; `katydid web` opens a page that signs with yours");
+    else if (strcmp(request->method, method) != 0)
+        http_refuse(client, 405, "that is asked with %s", method);
+    else if (route && route_read(route, client, request, &call))
+        gateway_call(&site->gateway, client, &call);
+    else if (!route && strcmp(request->path, "/openapi.json") == 0)
+        serve_openapi(client);
+    else if (!route)
+        http_refuse(client, 404, "there is nothing at that path; /openapi.json says what there is");
+}
+
+int site_open(struct site *site, uv_loop_t *loop, const struct address *address)
+{
+    site->http.admit = admit;
+    site->http.serve = serve;
+    site->used_ms = uv_now(loop);
+    gateway_open(&site->gateway, loop);
+    return http_open(&site->http, loop, address);
+}
+
+void site_close(struct site *site)
+{
+    gateway_close(&site->gateway);
+    http_close(&site->http);
+}

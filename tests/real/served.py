@@ -1,0 +1,81 @@
+# served.py - what an agent or `katydid web` serves over HTTP, as a client sees it.
+import collections
+import http.client
+import json
+import re
+import socket
+import subprocess
+import urllib.parse
+
+import fleet
+import processes
+
+PATIENCE_S = 60 * fleet.PATIENCE
+Answer = collections.namedtuple("Answer", "status headers body")
+
+
+class Served:
+    def __init__(self, address, token, process=None):
+        self.address, self.token, self.process = address, token, process
+        self.host, _, port = address.rpartition(":")
+        self.port, self.url = int(port), f"http://{address}"
+        self.link = f"{self.url}/#token={token}"
+
+    def connect(self):
+        return socket.create_connection((self.host, self.port), PATIENCE_S)
+
+    def open(self, path, body=None, headers=None, **parameters):
+        """The response, not read yet. A header that is None is left out."""
+        lines = {"Authorization": f"Bearer {self.token}", **(headers or {})}
+        words = {name: json.dumps(value) if isinstance(value, bool) else value for name, value in parameters.items()}
+        connection = http.client.HTTPConnection(self.host, self.port, timeout=PATIENCE_S)
+        connection.request("GET" if body is None else "POST", path + ("?" + urllib.parse.urlencode(words, True) if words else ""),
+                           json.dumps(body) if isinstance(body, dict) else body,
+                           {name: value for name, value in lines.items() if value is not None} | {"Connection": "close"})
+        return connection.getresponse()
+
+    def fetch(self, path, body=None, headers=None, **parameters):
+        with self.open(path, body, headers, **parameters) as response:
+            return Answer(response.status, response.headers, response.read())
+
+    def ask(self, path, body=None, status=200, **parameters):
+        answer = self.fetch(path, body, **parameters)
+        assert answer.status == status, f"{path} {parameters}: {answer.status} instead of {status}\n{answer.body[:500]}"
+        return json.loads(answer.body)
+
+    def parts(self, path, name, **parameters):
+        return [reply[name] for reply in self.ask(path, **parameters)["replies"] if name in reply]
+
+    def close(self):
+        self.process.terminate()
+        self.process.communicate(timeout=PATIENCE_S)
+        assert self.process.returncode == 0, f"katydid web: exit {self.process.returncode}"
+
+
+def events(response):
+    """(name, data) of each server-sent event, as they come."""
+    name = None
+    for line in response:
+        if line.startswith(b"event: "):
+            name = line[7:].strip().decode()
+        elif line.startswith(b"data: "):
+            yield name, json.loads(line[6:])
+
+
+def by_agent(node, *options):
+    """Starts the node's agent with HTTP on a free port."""
+    node.start("--http", "0", *options)
+    return Served(re.findall(r"serving http://(\S+);", node.log_text())[-1], node.run("web", "--token").stdout.strip())
+
+
+def by_web(node, *options):
+    """`katydid web` beside a running agent; to be closed."""
+    process = subprocess.Popen(node.command("web", "--json", *options), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                               env=node.fleet.environment, text=True, preexec_fn=processes.die_with_the_test)
+    text = ""
+    while not text.rstrip().endswith("}"):
+        line = process.stdout.readline()
+        assert line, "katydid web has ended"
+        text += line
+    said = json.loads(text)
+    return Served(said["address"], said["token"], process)

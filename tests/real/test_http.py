@@ -1,0 +1,141 @@
+# test_http.py - the API over HTTP: what it tells, whom it refuses, and what a bad client can cost.
+import base64
+import json
+import os
+import resource
+import socket
+
+import fleet
+import served
+import story
+
+
+def read_all(connection):
+    with connection, connection.makefile("rb") as file:
+        return file.read()
+
+
+class Api(story.Story):
+    def setUp(self):
+        self.node = self.fleet.node("one")
+        self.node.init("--label", "role=storage")
+        self.http = served.by_agent(self.node, "--http-name", "nas.lan")
+
+    def raw(self, text):
+        connection = self.http.connect()
+        connection.sendall(text.replace("HEAD\n", f"Host: localhost\nAuthorization: Bearer {self.http.token}\n")
+                           .replace("\n", "\r\n").encode())
+        return read_all(connection).decode()
+
+    def test_it_tells_what_the_command_line_does(self):
+        self.node.add("lab/talk", "--every", "30d", "--shell", r"printf 'a \42b\42\n\377'; exit 3")
+        self.node.run("run", "lab/talk", "--wait", status=fleet.FAILED)
+        row, = self.node.runs("lab/talk")
+        web = served.by_web(self.node)
+        for http in (self.http, web):
+            run, = http.parts("/v1/runs", "run", job="lab/talk", failed=True)
+            self.assertEqual((run["run"], run["status"], run["exit_code"], run["duplicate_of"]), (row["run"], "failed", 3, ""))
+            self.assertEqual(http.fetch("/v1/logs/text", run=row["run"][:6]).body, b'a "b"\n\xff')
+            log, = http.parts("/v1/logs", "log", job="lab/talk", fields="data,stream,nothing")
+            self.assertEqual(log, {"stream": "stdout", "data": base64.b64encode(b'a "b"\n\xff').decode()})
+            status, = http.parts("/v1/status", "status")
+            self.assertEqual((status["problems"], status["node"]), tuple(map(self.node.status().get, ("problems", "id"))))
+            member, = http.parts("/v1/members", "member")
+            self.assertEqual((member["state"], member["labels"]), ("alive", [{"key": "role", "value": "storage"}]))
+            self.assertIn("started run", str(http.parts("/v1/why", "story", job="lab/talk")))
+            self.assertIn("did you mean lab/talk", http.ask("/v1/job", job="lab/tlak", status=404)["end"]["text"])
+            self.assertIn("no job", http.ask("/v1/logs/text", job="none", status=404)["end"]["text"])
+        self.assertEqual(web.fetch("/v1/status", headers={"Authorization": f"Bearer {self.http.token}"}).status, 401)
+        web.close()
+
+    def test_a_log_comes_as_it_is_written(self):
+        gate = self.fleet.path("gate")
+        os.mkfifo(gate)
+        self.node.add("slow", "--every", "30d", "--shell", f"echo first; cat {gate}")
+        self.node.run("run", "slow")
+        fleet.wait_until(lambda: self.http.fetch("/v1/logs/text", job="slow").body == b"first\n", 60, "it has begun")
+        with self.http.open("/v1/logs/events", job="slow") as response:
+            events = served.events(response)
+            self.assertEqual(base64.b64decode(next(events)[1]["data"]), b"first\n")
+            with open(gate, "w", encoding="ascii") as file:
+                file.write("second\n")
+            (_, second), (name, end) = events
+        self.assertEqual((base64.b64decode(second["data"]), name, end["exit_status"]), (b"second\n", "end", 0))
+
+    def test_only_what_an_operator_signed_is_taken(self):
+        two = self.fleet.join("two", self.node, start=False)
+        self.node.add("job", "--every", "30d", "--", "true")
+        record = self.http.parts("/v1/job", "job", job="job")[0]["definition"]
+        self.node.stop()
+        http = served.by_agent(two)
+        forged = base64.b64encode(base64.b64decode(record).replace(b"true", b"halt")).decode()
+        self.assertEqual(http.ask("/v1/records", {"records": [forged]}, 409)["replies"][0]["put"]["outcome"], "refused")
+        self.assertEqual(http.parts("/v1/jobs", "job", local=True), [])
+        for outcome in ("added", "known"):
+            self.assertEqual(http.ask("/v1/records", {"records": [record]})["replies"][0]["put"]["outcome"], outcome)
+        self.assertEqual([job["name"] for job in two.ask("jobs", status=None)], ["job"])
+        for body in ("", "[", '{"records":[]}', '{"records":[1]}', '{"records":["*"]}'):
+            self.assertIn("base64", http.ask("/v1/records", body, 400)["end"]["text"])
+        self.assertIn("holds no key", http.ask("/person/apply", "{}", 404)["end"]["text"])
+
+    def test_strangers_and_pages_from_elsewhere_are_refused(self):
+        port = self.http.port
+        for headers, status in (({"Authorization": None}, 401), ({"Authorization": "Bearer " + "0" * 48}, 401),
+                                ({"Host": f"evil.example:{port}"}, 421), ({"Host": "localhost.evil.example"}, 421),
+                                ({"Origin": "http://evil.example"}, 403), ({"Origin": "null"}, 403),
+                                ({"Origin": f"http://127.0.0.1:{port + 1}"}, 403), ({"Origin": self.http.url}, 200),
+                                ({"Host": "NAS.lan", "Origin": "https://nas.lan"}, 200), ({"Host": f"[::1]:{port}"}, 200)):
+            answer = self.http.fetch("/v1/members", headers=headers)
+            self.assertEqual((answer.status, b"storage" in answer.body), (status, status == 200), headers)
+            self.assertIn("default-src 'none'", answer.headers["Content-Security-Policy"])
+        self.assertEqual(self.http.host, "127.0.0.1")
+        self.assertEqual(os.stat(f"{self.node.directory}/net/http.token").st_mode & 0o777, 0o600)
+        self.node.stop()
+        self.assertEqual(served.by_agent(self.node).token, self.http.token)
+
+    def test_what_is_no_request_gets_one_clear_answer(self):
+        for query, said in (("limit=-1", "limit cannot"), ("failed=yes", "failed cannot"), ("job=a%00b", "job cannot"),
+                            ("erase=true", "has no erase"), ("%ff=1", "no such parameter")):
+            self.assertIn(said, self.http.ask(f"/v1/runs?{query}", status=400)["end"]["text"])
+        self.assertIn("needs ?job=", self.http.ask("/v1/job", status=400)["end"]["text"])
+        for text, status in (("hello\n\n", 400), ("GET /v1/status HTTP/1.1\nHEAD\nHost: localhost\n\n", 400),
+                             ("POST /v1/records HTTP/1.1\nHEAD\nTransfer-Encoding: chunked\n\n0\n\n", 411),
+                             ("POST /v1/records HTTP/1.1\nHEAD\nContent-Length: 300000\n\n", 413),
+                             ("POST /openapi.json HTTP/1.1\nHost: localhost\nContent-Length: 1\n\n", 413),
+                             (f"GET /{'a' * 9000} HTTP/1.1\n", 431), ("DELETE /v1/job HTTP/1.0\nHEAD\n\n", 405),
+                             ("GET /v2 HTTP/1.0\nHEAD\n\n", 404), ("GET /v1/members HTTP/1.0\nEmpty:\nHEAD\n\n", 200)):
+            head, _, body = self.raw(text).partition("\r\n\r\n")
+            self.assertEqual((head.split()[1], "end" in json.loads(body)), (str(status), True), text[:60])
+        asked = "GET /v1/members?fields=name HTTP/1.1\nHEAD\n\n"
+        self.assertEqual(self.raw(3 * asked + asked.replace("HEAD\n", "HEAD\nConnection: close\n")).count('"name":"one"'), 4)
+
+    def test_those_who_hold_on_cost_nobody_an_answer(self):
+        self.node.add("much", "--every", "30d", "--shell", "seq 900000")
+        self.node.run("run", "much", "--wait")
+        whole = self.node.run("logs", "much").stdout.encode()
+        http, (_, most) = self.http, resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+        silent, deaf = [http.connect() for _ in range(1010)], []
+        for _ in range(14):  # more than are asked for at once
+            deaf.append(socket.socket())
+            deaf[-1].setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1024)
+            deaf[-1].connect((http.host, http.port))
+            deaf[-1].sendall(f"GET /v1/logs?job=much HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {http.token}\r\n\r\n".encode())
+        self.assertEqual(read_all(silent[0]), b"")
+        self.assertEqual(http.fetch("/v1/logs/text", job="much").body, whole)
+        self.node.run("run", "much", "--wait")
+        self.node.stop()
+        for connection in silent + deaf:
+            connection.close()
+
+    def test_without_its_port_the_node_goes_on(self):
+        two = self.fleet.join("two", self.node, start=False)
+        self.assertIn("never served", two.run("web", "--token", status=fleet.FAILED).stderr)
+        self.assertIn("write a port", two.run("agent", "--http", "nas:80", status=fleet.USAGE).stderr)
+        two.start("--http", str(self.http.port))
+        self.assertIn(f"no HTTP: {self.http.address}: address already in use", two.log_text())
+        self.assertIn("choose another", two.run("web", "--port", str(self.http.port), status=fleet.FAILED).stderr)
+
+
+if __name__ == "__main__":
+    story.main()
