@@ -38,6 +38,8 @@ file(GLOB_RECURSE core_sources CONFIGURE_DEPENDS node/core/*.c)
 add_library(core STATIC ${core_sources})
 target_link_libraries(core PUBLIC crdt gossip proto)
 
+include(page) # the web page, as the library `page`
+
 file(GLOB_RECURSE io_sources CONFIGURE_DEPENDS node/io/*.c)
 add_library(io STATIC ${io_sources})
 target_compile_definitions(io PRIVATE _GNU_SOURCE KATYDID_VERSION="${PROJECT_VERSION}")
@@ -49,7 +51,7 @@ else()
 endif()
 set_source_files_properties(node/io/daemon.c PROPERTIES COMPILE_DEFINITIONS "KATYDID_BUILT_S=${built_s}")
 target_link_libraries(io PUBLIC core PkgConfig::uv PkgConfig::sodium
-    PRIVATE PkgConfig::sqlite PkgConfig::zstd PkgConfig::jansson "${http_parser}")
+    PRIVATE page PkgConfig::sqlite PkgConfig::zstd PkgConfig::jansson "${http_parser}")
 
 file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS node/cli/*.c)
 add_library(cli STATIC ${cli_sources})

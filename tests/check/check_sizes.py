@@ -65,7 +65,8 @@ def self_test():
 
 def main():
     self_test()
-    paths = [path for path in tree.files() if path.endswith((".c", ".h", ".py")) or path.startswith("tools/")]
+    paths = [path for path in tree.files() if path.endswith((".c", ".h", ".py", ".js", ".jsx", ".mjs", ".css"))
+             or path.startswith("tools/")]
     breaches = []
     for path in paths:
         lines = tree.lines_of(path)

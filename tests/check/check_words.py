@@ -11,7 +11,8 @@ FORBIDDEN = [
     (re.compile(r"(?<![\w.*])/(work|root|tmp/wt|home/\w+)(?![\w-])"), "a path of one machine"),
     (re.compile(rf"(?i)\b({MAKERS})\b"), "our text speaks of katydid alone"),
 ]
-TEXT = (".c", ".h", ".py", ".md", ".txt", ".cmake", ".json", ".proto", ".yaml", ".yml", ".sh")
+TEXT = (".c", ".h", ".py", ".md", ".txt", ".cmake", ".json", ".proto", ".yaml", ".yml", ".sh",
+        ".js", ".jsx", ".mjs", ".css", ".html")
 
 
 def breaches_of(path, lines):

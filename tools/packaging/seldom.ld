@@ -2,6 +2,7 @@
 SECTIONS {
     .rodata.seldom : {
         *libcli.a:*(.rodata .rodata.*)
+        *libpage.a:*(.rodata .rodata.*)
         *libyaml.a:*(.rodata .rodata.*)
         *libjansson.a:*(.rodata .rodata.*)
         *libzstd.a:*(.rodata .rodata.*)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "node/io/http/assets.h"
 #include "node/io/http/openapi.h"
 
 static bool is_for_person(const struct http_request *request)
@@ -45,7 +46,7 @@ static void serve(struct http *http, struct http_client *client, const struct ht
         gateway_call(&site->gateway, client, &call);
     else if (!route && strcmp(request->path, "/openapi.json") == 0)
         serve_openapi(client);
-    else if (!route)
+    else if (!route && !assets_serve(client, request))
         http_refuse(client, 404, "there is nothing at that path; /openapi.json says what there is");
 }
 

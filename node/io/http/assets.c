@@ -1,0 +1,36 @@
+#include "node/io/http/assets.h"
+
+#include <string.h>
+
+static const struct asset *find(const char *path)
+{
+    for (const struct asset *asset = assets_all; asset->path; asset++)
+        if (strcmp(asset->path, path) == 0)
+            return asset;
+    return NULL;
+}
+
+// Who names no coding takes any: RFC 9110, 12.5.3.
+static bool takes_gzip(const char *accepted)
+{
+    return !accepted[0] || strstr(accepted, "gzip") || strchr(accepted, '*');
+}
+
+bool assets_serve(struct http_client *client, const struct http_request *request)
+{
+    const struct asset *asset = find(request->path);
+    if (!asset && strcmp(request->path, "/") != 0)
+        return false;
+    if (!asset)
+        http_refuse(client, 404,
+                    "this katydid was built without its page; take a package, or build it where npm works. "
+                    "The API is here: /openapi.json");
+    else if (asset->is_packed && !takes_gzip(request->accept_encoding))
+        http_refuse(client, 406, "that file is here as gzip alone; ask with Accept-Encoding: gzip");
+    else
+        http_respond(
+            client,
+            &(struct http_head){200, asset->type, asset->is_packed ? "Content-Encoding: gzip\r\n" : NULL},
+            asset->content);
+    return true;
+}

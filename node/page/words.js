@@ -1,0 +1,62 @@
+// words.js - times, sizes, counts and outcomes as the command line says them. Times are in the reader's zone.
+
+const UNITS = [["d", 86400000], ["h", 3600000], ["m", 60000], ["s", 1000]];
+const DAY = new Intl.DateTimeFormat("en-GB", { weekday: "short", day: "numeric", month: "short" });
+const two = (number) => String(number).padStart(2, "0");
+
+export const number = (value) => value.toLocaleString("en-US");
+export const count = (value, one, many = `${one}s`) => `${number(value)} ${value === 1 ? one : many}`;
+export const shortJob = (job) => job.replace(/^default\//, "");
+
+// "2h 5m"; with one part "2h".
+export function duration(ms, parts = 2) {
+    if (ms < 1000) return `${Math.round(ms)}ms`;
+    const first = UNITS.findIndex(([, size]) => ms >= size);
+    return UNITS.slice(first, first + parts)
+        .map(([unit, size], i) => [Math.floor((i ? ms % UNITS[first + i - 1][1] : ms) / size), unit])
+        .filter(([amount]) => amount)
+        .map((pair) => pair.join(""))
+        .join(" ");
+}
+
+export function relative(atMs, nowMs) {
+    const apartMs = Math.abs(atMs - nowMs);
+    if (apartMs < 1000) return "now";
+    return atMs > nowMs ? `in ${duration(apartMs, 1)}` : `${duration(apartMs, 1)} ago`;
+}
+
+export function clock(atMs, hasSeconds = true) {
+    const date = new Date(atMs);
+    return `${two(date.getHours())}:${two(date.getMinutes())}${hasSeconds ? `:${two(date.getSeconds())}` : ""}`;
+}
+
+// The day is left out if it is today, the year if it is this one.
+export function time(atMs, nowMs) {
+    const date = new Date(atMs), today = new Date(nowMs);
+    if (Number.isNaN(date.getTime())) return "never";
+    if (date.toDateString() === today.toDateString()) return clock(atMs);
+    const year = date.getFullYear() === today.getFullYear() ? "" : ` ${date.getFullYear()}`;
+    return `${DAY.format(date).replace(",", "")}${year} ${clock(atMs)}`;
+}
+
+export function size(bytes) {
+    const power = Math.min(4, Math.floor(Math.log10(Math.max(bytes, 1)) / 3));
+    const amount = bytes / 1000 ** power;
+    return `${amount.toFixed(power && amount < 10 ? 1 : 0)} ${["B", "kB", "MB", "GB", "TB"][power]}`;
+}
+
+// "a, b, c and 4 more"
+export const some = (names, limit = 3) =>
+    names.slice(0, limit).join(", ") + (names.length > limit ? ` and ${number(names.length - limit)} more` : "");
+
+// The tone of an outcome or state is a class and a colour of page.css; its sign says the same without colour.
+const TONES = {
+    good: ["ok", "alive"],
+    bad: ["failed", "timeout", "lost", "denied", "dead"],
+    warn: ["missed", "blocked", "suspect", "unheard"],
+    busy: ["running"],
+};
+export const SIGNS = { good: "✓", bad: "✕", warn: "!", busy: "▸", quiet: "–" };
+export const toneOf = (word) => Object.keys(TONES).find((tone) => TONES[tone].includes(word)) ?? "quiet";
+
+export const outcomeOf = (run) => (run.status !== "open" ? run.status : run.started_ms ? "running" : "waiting");

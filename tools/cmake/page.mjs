@@ -1,0 +1,44 @@
+// page.mjs SOURCE FOLDER - bundles the page with the modules in FOLDER, and writes it as FOLDER/page.c.
+import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+
+const [source, folder] = process.argv.slice(2);
+const esbuild = createRequire(`${folder}/`)("esbuild");
+const licence = readFileSync(`${folder}/node_modules/preact/LICENSE`, "utf8");
+
+async function bundle() {
+    const { outputFiles } = await esbuild.build({
+        absWorkingDir: source,
+        entryPoints: ["page.jsx"],
+        nodePaths: [`${folder}/node_modules`],
+        outdir: folder,
+        write: false,
+        bundle: true,
+        minify: true,
+        format: "esm",
+        target: ["es2020", "safari15"],
+        jsx: "automatic",
+        jsxImportSource: "preact",
+        footer: { js: `/* Contains Preact.\n${licence}*/` },
+    });
+    return (suffix) => outputFiles.find((file) => file.path.endsWith(suffix)).contents;
+}
+
+// Not node's zlib, whose bytes depend on its release and on the processor.
+const pack = (input) => execFileSync("gzip", ["-9", "--no-name"], { input });
+
+const made = await bundle().catch(() => process.exit(1)); // esbuild has said why
+const assets = [
+    ["/", "text/html; charset=utf-8", false, readFileSync(`${source}/index.html`)],
+    ["/icon.svg", "image/svg+xml", false, readFileSync(`${source}/icon.svg`)],
+    ["/page.js", "text/javascript; charset=utf-8", true, pack(made(".js"))],
+    ["/page.css", "text/css; charset=utf-8", true, pack(made(".css"))],
+];
+writeFileSync(`${folder}/page.c`, [
+    '#include "node/io/http/assets.h"',
+    ...assets.map(([, , , data], i) => `static const uint8_t DATA_${i}[] = {${data.join(",").replace(/(\d+,){32}/g, "$&\n")}};`),
+    "const struct asset assets_all[] = {",
+    ...assets.map(([path, type, isPacked], i) => `{"${path}", "${type}", ${isPacked}, {DATA_${i}, sizeof DATA_${i}}},`),
+    "{0}};\n",
+].join("\n"));
