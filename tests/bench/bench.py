@@ -1,6 +1,6 @@
 """What tools/bench prints: each figure of katydid beside the least that could do the same, measured in turns.
 
-    bench.py [--rounds N] [PART]...      parts: runs late next heap queue waiting slots burst starts memory table idle successor
+    bench.py [--rounds N] [PART]...      parts: runs late next heap queue waiting slots burst starts memory table idle successor http
 
 A round measures ours and bare right after each other, so both meet the same neighbours; the table has the
 medians of both, and as ratio the median of the ratios of the rounds. Nothing here fails because of a figure.
@@ -23,6 +23,7 @@ sys.path.insert(0, os.path.join(ROOT, "tests", "real"))
 import fleet  # noqa: E402 (it reads KATYDID_BINARY)
 import history  # noqa: E402
 import processes  # noqa: E402
+import serving  # noqa: E402
 import starts  # noqa: E402
 import tables  # noqa: E402
 
@@ -353,7 +354,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "slots": tables.measure_slots,
          "burst": measure_burst, "starts": measure_starts,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
-         "successor": measure_successor}
+         "successor": measure_successor, "http": serving.measure}
 
 
 def main():

@@ -17,6 +17,7 @@ LICENCES = {
     "libyaml": ("MIT", ("License",)),
     "jansson": ("MIT", ("LICENSE", "src/memory.c")),
     "libzstd": ("BSD-3-Clause", ("LICENSE",)),
+    "http-parser": ("MIT", ("LICENSE-MIT",)),
 }
 assert set(LICENCES) == {"musl", *cross.LIBRARIES}
 # These ask nothing of a program that is built with them.

@@ -22,7 +22,7 @@ TARGETS = {target.name: target for target in (
     Target("riscv64", "riscv64-linux-musl", "-march=rv64gc", "riscv", "riscv64", "riscv64"),
     Target("s390x", "s390x-linux-musl", "", "s390", "s390x", "s390x"),  # big-endian, for tools/portability
 )}
-LIBRARIES = ("sqlite3", "libuv1", "libsodium", "protobuf-c", "libyaml", "jansson", "libzstd")
+LIBRARIES = ("sqlite3", "libuv1", "libsodium", "protobuf-c", "libyaml", "jansson", "libzstd", "http-parser")
 LIBGCC, KERNEL_HEADERS = "libgcc-14-dev", "linux-libc-dev"
 THREAD_STACK_BYTES = 1 << 20  # musl gives a thread what the binary asks for, else 128 kB
 
