@@ -144,17 +144,6 @@ def measure_waiting(table, _rounds):
 
 # ---- real agents ----
 
-class Agents:
-    """A fleet for one part of the bench."""
-
-    def __enter__(self):
-        self.fleet = fleet.Fleet("bench")
-        return self.fleet
-
-    def __exit__(self, kind, *_):
-        self.fleet.close(failed=kind is not None)
-
-
 def job_file(at_ms_by_name):
     jobs = {name: {"at": history.text_of(at_ms), "run": [TRUE]} for name, at_ms in at_ms_by_name.items()}
     return json.dumps({"katydid": 1, "jobs": jobs})
@@ -227,7 +216,7 @@ def note_burst(table, burst, rows, bare):
 
 
 def measure_burst(table, rounds):
-    with Agents() as agents:
+    with tables.Agents() as agents:
         node = agents.first_node()
         for number in range(rounds):
             bare = {"durable": program("runs", "durable", RUN_COUNT, agents.path(f"bare-{number}.db")),
@@ -266,7 +255,7 @@ def note_memory(table, node, idle, what, rounds):
 
 
 def measure_memory(table, rounds):
-    with Agents() as agents:
+    with tables.Agents() as agents:
         node, idle = agents.first_node(), start_idle(agents.path("idle.db"))
         time.sleep(tables.REST_SECONDS)
         note_memory(table, node, idle, "no jobs", rounds)
@@ -341,7 +330,7 @@ class Succession:
 
 
 def measure_successor(table, rounds):
-    with Agents() as agents:
+    with tables.Agents() as agents:
         succession = Succession(agents)
         for _ in range(rounds):
             start_ms, known_ms = succession.kill()

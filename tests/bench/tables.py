@@ -12,6 +12,17 @@ IDLE_SECONDS = 60
 REST_SECONDS = 22  # an agent gives memory back 5 s, and again 20 s, after the last thing it wrote
 
 
+class Agents:
+    """A fleet for one part of the bench."""
+
+    def __enter__(self):
+        self.fleet = fleet.Fleet("bench")
+        return self.fleet
+
+    def __exit__(self, kind, *_):
+        self.fleet.close(failed=kind is not None)
+
+
 def write_files(agents, count, first_command="true"):
     """Jobs that are not due while they are measured. Returns the paths."""
     paths = []
