@@ -7,13 +7,16 @@ set(long_tests
     sim.planted sim.ranges sim.repair sim.stalls sim.take sim.told)
 add_custom_target(long_tests)
 function(add_program_test name program) # [ARGUMENT]...
+    if(name MATCHES "^sim")
+        set(launcher nice) # its time is its own: real agents beside it go first
+    endif()
     if(NOT name IN_LIST long_tests)
-        add_test(NAME ${name} COMMAND ${program} ${ARGN})
+        add_test(NAME ${name} COMMAND ${launcher} $<TARGET_FILE:${program}> ${ARGN})
         return()
     endif()
     add_dependencies(long_tests ${program})
     file(RELATIVE_PATH path "${CMAKE_BINARY_DIR}" "${CMAKE_CURRENT_BINARY_DIR}/${program}")
-    add_test(NAME ${name} COMMAND sh -c "exec \"\${KATYDID_RELEASE:-$0}/${path}\" \"$@\"" "${CMAKE_BINARY_DIR}" ${ARGN})
+    add_test(NAME ${name} COMMAND ${launcher} sh -c "exec \"\${KATYDID_RELEASE:-$0}/${path}\" \"$@\"" "${CMAKE_BINARY_DIR}" ${ARGN})
 endfunction()
 
 # One program per tests/unit/test_*.c; ctest names it unit.<stem>. Adding a test is adding a file.

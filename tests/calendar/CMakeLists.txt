@@ -9,6 +9,6 @@ if(no_croniter)
     message(STATUS "python3-croniter is not installed: no check.calendar")
 else()
     add_test(NAME check.calendar
-             COMMAND "${CMAKE_SOURCE_DIR}/tools/check-calendar" --oracle $<TARGET_FILE:calendar_oracle>)
+             COMMAND nice "${CMAKE_SOURCE_DIR}/tools/check-calendar" --oracle $<TARGET_FILE:calendar_oracle>)
     set_tests_properties(check.calendar PROPERTIES LABELS check TIMEOUT 900 COST 90)
 endif()
