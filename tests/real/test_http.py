@@ -1,7 +1,9 @@
 # test_http.py - the API over HTTP: what it tells, whom it refuses, and what a bad client can cost.
 import base64
+import contextlib
 import json
 import os
+import random
 import resource
 import socket
 
@@ -108,6 +110,22 @@ class Api(story.Story):
             self.assertEqual((head.split()[1], "end" in json.loads(body)), (str(status), True), text[:60])
         asked = "GET /v1/members?fields=name HTTP/1.1\nHEAD\n\n"
         self.assertEqual(self.raw(3 * asked + asked.replace("HEAD\n", "HEAD\nConnection: close\n")).count('"name":"one"'), 4)
+
+    def test_damaged_requests_harm_nothing(self):
+        chance, process = random.Random(1), self.node.network_process()
+        head = f" HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {self.http.token}\r\nEmpty:\r\n"
+        whole = (f"GET /v1/queue?names=one&names=%6Fne&limit=3&job=a/b&fields=node{head}\r\n"
+                 f'POST /v1/records{head}Content-Length: 20\r\n\r\n{{"records":["AAAA"]}}').encode()
+        for _ in range(fleet.count(400, 20000)):
+            text = bytearray(whole)
+            for _ in range(chance.randint(1, 4)):
+                at, start = chance.randrange(len(text)), chance.randrange(len(whole))
+                text[at:at + chance.randint(0, 8)] = chance.choice((chance.randbytes(1), whole[start:start + 20]))
+            with self.http.connect() as connection, contextlib.suppress(ConnectionError):
+                for piece in (text[:at], text[at:]):
+                    connection.sendall(piece)
+        self.assertEqual(self.http.fetch("/v1/members").status, 200)
+        self.assertEqual(self.node.network_process(), process)
 
     def test_those_who_hold_on_cost_nobody_an_answer(self):
         self.node.add("much", "--every", "30d", "--shell", "seq 900000")
