@@ -6,7 +6,8 @@ const two = (number) => String(number).padStart(2, "0");
 
 export const number = (value) => value.toLocaleString("en-US");
 export const count = (value, one, many = `${one}s`) => `${number(value)} ${value === 1 ? one : many}`;
-export const shortJob = (job) => job.replace(/^default\//, "");
+export const shortJob = (job) => job.replace(/^main\//, "");
+export const wholeJob = (job) => (job.includes("/") ? job : `main/${job}`);
 
 // "2h 5m"; with one part "2h".
 export function duration(ms, parts = 2) {

@@ -1,0 +1,72 @@
+# scenes.py - a small fleet of real agents as people have one: empty, then healthy, then in trouble.
+import subprocess
+
+import fleet
+import network
+
+JOBS = """katydid: 1
+defaults: {%s}
+jobs:
+  backup:
+    note: the only copy of the photos
+    every: 1d
+    node: nas
+    shell: echo 'copying 18204 files'; exec sleep 3000
+    time_limit: 4h
+  certificates: {weekly: "mon,thu 04:00", shell: "echo 'nothing to renew'"}
+  check-door: {every: 2s, shell: "echo closed"}
+  deploy: {event: deploy, shell: "echo deployed"}
+  report: {every: 15m, shell: "echo sent"}
+  scrub: {cron: "0 3 1 * *", node: nas, shell: "echo 'no errors'"}
+  sensor: {every: 5s, where: {role: sensor}, shell: "echo 21.4"}
+  upload: {every: 30m, node: nas, shell: "test ! -e %s || { echo 'offsite: no route to host' >&2; exit 12; }"}
+"""
+
+
+class Home:
+    """Each step goes on from the one before. `start(node, *options)` starts the agent of nas."""
+
+    def __init__(self, machines, start=fleet.Node.start):
+        self.fleet, self.start = machines, start
+        self.nas = machines.node("nas")
+        self.nas.init("--label", "role=storage")
+        start(self.nas, "--no-beacon")
+
+    def states(self, node):
+        return {row["name"]: row["state"] for row in node.ask("members")["items"]}
+
+    def make_healthy(self):
+        self.pi, self.shed = (self.fleet.join(name, self.nas, "--label", "role=sensor", start=False) for name in ("pi", "shed"))
+        for node in (self.pi, self.shed):
+            node.start("--no-beacon")
+        fleet.wait_until(lambda: list(self.states(self.nas).values()) == ["alive"] * 3, 30, "all are there")
+        self.nas.run("apply", "-", stdin=JOBS % ("user: root" if fleet.USER else "", self.fleet.path("offline")))
+        for job in ("report", "upload"):
+            self.nas.run("run", job, "--wait")
+        self.nas.run("run", "backup")
+        self.nas.run("pause", "scrub")
+
+    def make_troubled(self):
+        """shed dies; nas and pi lose each other, run and change the same jobs, and meet again; pi is cloned."""
+        nas, pi, clone = self.nas, self.pi, self.fleet.node("clone")
+        fleet.wait_until(lambda: pi.status()["table_digest"] == nas.status()["table_digest"], 30, "pi has the jobs")
+        self.shed.kill()
+        for node in (pi, nas):
+            node.kill()
+        subprocess.run(["cp", "-a", pi.directory, clone.directory], check=True)
+        self.start(nas, "--no-beacon", port=network.PORT + 1)
+        pi.start("--no-beacon", port=network.PORT + 2)
+        nas.run("set", "report", "--every", "10m")
+        pi.run("set", "report", "--every", "20m")
+        fleet.wait_until(lambda: self.dues(nas) & self.dues(pi), 90, "both run the same due time")
+        nas.run("rejoin", f"{pi.address}:{network.PORT + 2}")
+        fleet.wait_until(lambda: self.states(nas)["pi"] == "alive", 60, "they have met")
+        clone.start("--no-beacon", "--seed", f"{nas.address}:{network.PORT + 1}")
+        with open(self.fleet.path("offline"), "w", encoding="utf-8"):
+            nas.run("run", "upload", "--wait", status=fleet.FAILED)
+        nas.run("notify", "add", "phone", f"http://{nas.address}:9/home", "--node", "nas", status=fleet.FAILED)
+        fleet.wait_until(lambda: "lives twice" in str(nas.status()["problems"]), 60, "the clone is noticed")
+
+    def dues(self, node):
+        rows = (node.ask("runs", "check-door", status=None) or {}).get("items", [])
+        return {row["due"] for row in rows if row["outcome"] == "ok" and row["node"] == node.name}
