@@ -24,6 +24,10 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_TEXTS(14, struct control_request, names, name_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(15, struct control_request, local),
     CODEC_ANY(16, struct control_request, from_number),
+    CODEC_TEXT(40, struct control_request, search, NAME_JOB_ROOM - 1),
+    CODEC_ANY(41, struct control_request, conflicts),
+    CODEC_TEXT(42, struct control_request, node, LIMIT_TEXT_SIZE_MAX),
+    CODEC_JOB_TEXT(43, struct control_request, after),
 };
 static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct control_request),
                                             .descriptor = &katydid__control__request__descriptor,
@@ -32,6 +36,13 @@ static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct co
 CODEC_FUNCTIONS(control_request, struct control_request, REQUEST);
 
 // ---- the parts of a reply ----
+
+static const struct codec_field PROBLEM_FIELDS[] = {
+    CODEC_NUMBER(1, struct control_problem, matter, 0, CONTROL_OF_MORE),
+    CODEC_TEXT(2, struct control_problem, subject, LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXT(3, struct control_problem, text, LIMIT_TEXT_SIZE_MAX),
+};
+static const struct codec_record PROBLEM = {CODEC_ROWS(PROBLEM_FIELDS, struct control_problem)};
 
 static const struct codec_field STATUS_FIELDS[] = {
     CODEC_ID_OR_ZERO(1, struct control_status, node),
@@ -71,6 +82,8 @@ static const struct codec_field STATUS_FIELDS[] = {
     CODEC_ANY(35, struct control_status, clock_offset_ms),
     CODEC_ANY(36, struct control_status, isolated),
     CODEC_ANY(37, struct control_status, is_copy),
+    CODEC_PARTS(40, struct control_status, findings, finding_count, CONTROL_NAME_COUNT_MAX,
+                struct control_problem, &PROBLEM),
 };
 
 static const struct codec_field MEMBER_FIELDS[] = {
@@ -90,6 +103,7 @@ static const struct codec_field MEMBER_FIELDS[] = {
     CODEC_ANY(14, struct control_member, clock_known),
     CODEC_ANY(15, struct control_member, isolated),
     RESOURCES_ROW(16, struct control_member, capacity),
+    CODEC_TEXT(40, struct control_member, copy_address, LIMIT_TEXT_SIZE_MAX),
 };
 
 static const struct codec_field JOB_FIELDS[] = {
@@ -108,6 +122,11 @@ static const struct codec_field JOB_FIELDS[] = {
     CODEC_BLOBS(12, struct control_job, pauses, pause_count, CONTROL_RECORD_COUNT_MAX, LIMIT_RECORD_SIZE_MAX),
     CODEC_TEXT(13, struct control_job, problem, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(14, struct control_job, running),
+    CODEC_TEXT(40, struct control_job, when, LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXT(41, struct control_job, where, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(42, struct control_job, conflict_total),
+    CODEC_NUMBERS(43, struct control_job, next_times_ms, next_time_count, CONTROL_NEXT_TIME_COUNT, 0, 0),
+    CODEC_ANY(44, struct control_job, needs_person),
 };
 
 static const struct codec_field RUN_FIELDS[] = {
@@ -217,6 +236,18 @@ static const struct codec_field OWNER_FIELDS[] = {
     CODEC_JOB_TEXT(1, struct control_owner, job),
     CODEC_TEXT(2, struct control_owner, owner, LIMIT_TEXT_SIZE_MAX),
     CODEC_TEXTS(3, struct control_owner, keepers, keeper_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(40, struct control_owner, is_each),
+};
+
+static const struct codec_field TALLY_FIELDS[] = {
+    CODEC_ANY(1, struct control_tally, job_count),
+    CODEC_ANY(2, struct control_tally, match_count),
+    CODEC_ANY(3, struct control_tally, orphan_count),
+};
+
+static const struct codec_field WATCH_FIELDS[] = {
+    CODEC_ANY(1, struct control_watch, wall_ms),
+    CODEC_ANY(2, struct control_watch, left_out_count),
 };
 
 // Other nodes tell these two (node/core/api/api_queue.c), so all is bounded.
@@ -229,6 +260,7 @@ static const struct codec_field QUEUE_FIELDS[] = {
     CODEC_ANY(6, struct control_queue, running),
     CODEC_ANY(7, struct control_queue, frozen),
     CODEC_ANY(8, struct control_queue, waiting),
+    CODEC_ANY(40, struct control_queue, jobs_owned),
 };
 
 static const struct codec_field TURN_FIELDS[] = {
@@ -280,6 +312,8 @@ static const struct {
     [CONTROL_REPLY_OWNER] = PART(owner, OWNER_FIELDS, struct control_owner, NULL, NULL),
     [CONTROL_REPLY_QUEUE] = PART(queue, QUEUE_FIELDS, struct control_queue, NULL, NULL),
     [CONTROL_REPLY_TURN] = PART(turn, TURN_FIELDS, struct control_turn, NULL, NULL),
+    [CONTROL_REPLY_TALLY] = PART(tally, TALLY_FIELDS, struct control_tally, NULL, NULL),
+    [CONTROL_REPLY_WATCH] = PART(watch, WATCH_FIELDS, struct control_watch, NULL, NULL),
 };
 
 // ---- a reply ----

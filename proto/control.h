@@ -16,6 +16,7 @@ enum {
     CONTROL_MALFORMED = 1,
     CONTROL_RECORD_COUNT_MAX = 512, // in one put: the agent does nothing else while it verifies them
     CONTROL_NAME_COUNT_MAX = 512,
+    CONTROL_NEXT_TIME_COUNT = 5,
 };
 
 enum control_request_kind {
@@ -24,11 +25,16 @@ enum control_request_kind {
     CONTROL_AUTHORITY, // genesis and authority entries from from_number on, then node records: reply.record
     CONTROL_PUT, // take these signed records: one reply.put each; with `follow` at once, as more are to come:
                  // who hears the answer to a later one without it knows that all are durable
-    CONTROL_JOBS, // reply.job each, by name; with `names` what is signed of those alone, in this order
-    CONTROL_JOB,  // one; of a deleted name its life alone
+    // reply.job each, by name: those that pass `search`, `failed`, `conflicts`, `node` and `after`; with
+    // at_ms those due until then, the soonest first; with `limit` so many, then reply.tally. With `names`
+    // instead what is signed of those alone, in this order
+    CONTROL_JOBS,
+    CONTROL_JOB, // one; of a deleted name its life alone
     CONTROL_RUNS,
     CONTROL_LOGS, // of `run`, or of the last run of `job`; of a whole reply.run for each part instead
     CONTROL_WHY,  // reply.why, reply.run for each part, reply.story each
+    // reply.owner of `job`, as if `names` were dead. Without a job: of each that one of them owns now
+    // (`limit`, `after`; with `failed` those that nobody would inherit), then reply.tally
     CONTROL_OWNER,
     CONTROL_DRAIN,
     CONTROL_LEAVE,
@@ -64,9 +70,26 @@ struct control_request {
     const char *const *names;
     size_t name_count;
     uint64_t from_number;
+    const char *search, *node, *after; // may be NULL
+    bool conflicts;
 };
 
 enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNHEARD };
+
+enum control_matter { // as in control.proto
+    CONTROL_OF_FLEET,
+    CONTROL_OF_NODE,
+    CONTROL_OF_CLONE,
+    CONTROL_OF_JOB,
+    CONTROL_OF_CHANNEL,
+    CONTROL_OF_OPERATOR,
+    CONTROL_OF_MORE,
+};
+
+struct control_problem {
+    enum control_matter matter;
+    const char *subject, *text;
+};
 
 struct control_status {
     struct node_id node;
@@ -95,6 +118,8 @@ struct control_status {
     size_t listen_count;
     const char *const *problems; // one sentence each: what needs a person
     size_t problem_count;
+    const struct control_problem *findings; // the same, with what each is about
+    size_t finding_count;
     struct hash table_digest;
     uint64_t repair_bytes; // table bytes sent by repair since start
     uint64_t rejected;     // records and packets refused since start
@@ -115,6 +140,7 @@ struct control_member {
     uint64_t generation;
     uint64_t silent_ms;        // since it was last heard
     struct resources capacity; // none: it has not told any
+    const char *copy_address;  // where a clone of it stands aside; "": none is known
 };
 
 struct control_job {
@@ -132,7 +158,12 @@ struct control_job {
     size_t conflict_count;
     const struct bytes *pauses; // envelopes
     size_t pause_count;
-    const char *problem; // why it cannot run; "" nothing
+    const char *problem;          // why it cannot run; "" nothing
+    const char *when, *where;     // in words; not where `names` were asked for
+    uint32_t conflict_total;      // also where none is shown
+    const int64_t *next_times_ms; // of CONTROL_JOB
+    size_t next_time_count;
+    bool needs_person; // it went wrong last or has a problem, other than a blackout
 };
 
 struct control_run { // one row per due time (or a stretch of them), or per run
@@ -213,6 +244,18 @@ struct control_owner {
     const char *owner;
     const char *const *keepers;
     size_t keeper_count;
+    bool is_each; // every node that it names runs it for itself: nobody inherits
+};
+
+struct control_tally {
+    uint32_t job_count;    // all that there are
+    uint32_t match_count;  // whatever `limit` and `after` say
+    uint32_t orphan_count; // of CONTROL_OWNER: jobs that no other node may run
+};
+
+struct control_watch {
+    int64_t wall_ms;
+    uint64_t left_out_count; // of events, since the last of these
 };
 
 struct control_queue { // of one node
@@ -221,6 +264,7 @@ struct control_queue { // of one node
     bool is_own;            // the node was started with it; else it is the fleet's
     struct resources capacity, used;
     uint32_t running, frozen, waiting;
+    uint32_t jobs_owned;
 };
 
 enum control_turn_state { CONTROL_WAITING, CONTROL_RUNNING, CONTROL_FROZEN };
@@ -259,8 +303,10 @@ enum control_reply_kind {
     CONTROL_REPLY_OWNER,
     CONTROL_REPLY_QUEUE,
     CONTROL_REPLY_TURN,
+    CONTROL_REPLY_TALLY,
+    CONTROL_REPLY_WATCH,
 };
-enum { CONTROL_REPLY_KIND_MAX = CONTROL_REPLY_TURN };
+enum { CONTROL_REPLY_KIND_MAX = CONTROL_REPLY_WATCH };
 
 struct control_reply {
     enum control_reply_kind kind;
@@ -283,6 +329,8 @@ struct control_reply {
         struct control_owner owner;
         struct control_queue queue;
         struct control_turn turn;
+        struct control_tally tally;
+        struct control_watch watch;
     } is;
 };
 

@@ -63,6 +63,8 @@ static void a_dead_node_is_named_with_how_to_let_go_of_it(void **state)
     support_room_wait(room, &other);
     (void)support_room_hear(room, OTHER + 1, well);
     one("node-101 has not answered for", "`katydid expel node-101`");
+    assert_int_equal(find().findings[0].matter, CONTROL_OF_NODE);
+    assert_string_equal(find().findings[0].subject, "node-101");
 }
 
 static void a_job_that_went_wrong_is_told_until_it_goes_well(void **state)
@@ -71,6 +73,8 @@ static void a_job_that_went_wrong_is_told_until_it_goes_well(void **state)
     struct job *job = job_called("backup");
     jobs_note_last(&job->last, LEDGER_FAILED, SUPPORT_WALL_MS);
     one("job backup: failed", "`katydid why backup`");
+    assert_int_equal(find().findings[0].matter, CONTROL_OF_JOB);
+    assert_string_equal(find().findings[0].subject, "main/backup");
     job->is_paused = true;
     none();
     job->is_paused = false;

@@ -155,54 +155,6 @@ int job_view_each_of(struct client *client, const struct trust *trust, const str
     return status;
 }
 
-void job_view_when(const struct definition *definition, const struct zone_file *zone, int64_t now_ms,
-                   struct buffer *out)
-{
-    bool has_cron = false;
-    for (size_t i = 0; i < definition->trigger_count; i++) {
-        if (i)
-            buffer_add_text(out, "; ");
-        trigger_view_text(&definition->triggers[i], zone, now_ms, out);
-        has_cron = has_cron || definition->triggers[i].kind == DEFINITION_CRON;
-    }
-    if (has_cron && strcmp(definition->zone, zone->name) != 0) {
-        const char *slash = strrchr(definition->zone, '/');
-        buffer_add_format(out, " (%s)", slash ? slash + 1 : definition->zone);
-    }
-    buffer_add_u8(out, 0);
-}
-
-static struct print_text describe_spread(const struct definition *definition)
-{
-    const struct parts *parts = &definition->parts;
-    if (parts->count)
-        return print_format("%u %s", (unsigned)parts->count,
-                            parts->kind == PARTS_SHARDS ? "shards" : "nodes");
-    return print_format("%s", parts->kind                                   ? "rolling"
-                              : definition->spread == DEFINITION_SPREAD_ALL ? "all"
-                                                                            : "");
-}
-
-void job_view_where(const struct definition *definition, struct buffer *out)
-{
-    size_t start = out->size;
-    const struct print_text spread = describe_spread(definition);
-    if (definition->node[0])
-        buffer_add_text(out, definition->node);
-    for (size_t i = 0; i < definition->where.count; i++)
-        buffer_add_format(out, "%s%s=%s", out->size > start ? ", " : "", definition->where.items[i].key,
-                          definition->where.items[i].value);
-    if (definition->prefer[0])
-        buffer_add_format(out, "%s%s first", out->size > start ? ", " : "", definition->prefer);
-    for (size_t i = 0; i < definition->not_node_count; i++)
-        buffer_add_format(out, "%snot %s", out->size > start ? ", " : "", definition->not_nodes[i]);
-    if (out->size == start)
-        buffer_add_text(out, spread.text[0] ? spread.text : "any");
-    else if (spread.text[0])
-        buffer_add_format(out, ", %s", spread.text);
-    buffer_add_u8(out, 0);
-}
-
 static json_t *list_triggers(const struct definition *definition)
 {
     json_t *list = json_array();

@@ -43,12 +43,6 @@ int job_view_each_of(struct client *client, const struct trust *trust, const str
 // What an edit of this job starts from. Verifies the conflicts; those that cannot be are left out.
 void job_view_base(const struct trust *trust, const struct job_view *view, struct job_change_base *ret);
 
-// "02:30 daily (Berlin)", "0 3 1 * *", "every 5m", "at Sun 02:30".
-void job_view_when(const struct definition *definition, const struct zone_file *zone, int64_t now_ms,
-                   struct buffer *out);
-// "nas", "role=gateway, all", "any".
-void job_view_where(const struct definition *definition, struct buffer *out);
-
 // The object of `jobs --json`; `show` adds to it.
 json_t *job_view_document(const struct job_view *view);
 

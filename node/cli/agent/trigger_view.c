@@ -3,29 +3,10 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "node/cli/job/job_daily.h"
-#include "node/cli/output/local_time.h"
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/instant.h"
 #include "node/core/calendar/text/phrase.h"
-#include "node/core/calendar/text/trigger_text.h"
-
-void trigger_view_text(const struct definition_trigger *trigger, const struct zone_file *zone, int64_t now_ms,
-                       struct buffer *out)
-{
-    char text[TRIGGER_TEXT_SIZE];
-    if (trigger->kind == DEFINITION_CRON) {
-        const struct print_text daily = job_daily_text(trigger->expression);
-        buffer_add_text(out, daily.text[0] ? daily.text : trigger->expression);
-    } else if (trigger->kind == DEFINITION_AT) {
-        buffer_add_format(out, "at %s%s", local_time_short(zone->zone, trigger->instants_ms[0], now_ms).text,
-                          trigger->instant_count > 1 ? " ..." : "");
-    } else {
-        trigger_text_print(trigger, text);
-        buffer_add_text(out, text);
-    }
-}
 
 static json_t *document_bits(uint32_t bits, const char *const *words)
 {

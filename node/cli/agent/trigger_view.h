@@ -1,4 +1,4 @@
-// trigger_view.h - triggers as people and scripts see them: in a line of a table, in JSON, in plain words.
+// trigger_view.h - triggers as people and scripts see them: in JSON, and in plain words.
 #ifndef NODE_CLI_AGENT_TRIGGER_VIEW_H
 #define NODE_CLI_AGENT_TRIGGER_VIEW_H
 
@@ -7,9 +7,6 @@
 #include "node/core/calendar/text/explain.h"
 #include "proto/definition.h"
 
-// Appends "30 2 * * *", "every 5m", "at Sun 02:30", "after backup-nas ok", "event usb/*".
-void trigger_view_text(const struct definition_trigger *trigger, const struct zone_file *zone, int64_t now_ms,
-                       struct buffer *out);
 json_t *trigger_view_document(const struct definition_trigger *trigger);
 
 // What it means. `out` holds EXPLAIN_TEXT_SIZE. `zone` is the definition's.

@@ -18,6 +18,7 @@
 #include "node/core/calendar/instant.h"
 #include "node/core/calendar/text/dst_note.h"
 #include "node/core/calendar/text/explain.h"
+#include "node/core/calendar/text/job_text.h"
 #include "node/core/calendar/text/phrase.h"
 #include "node/io/clock.h"
 
@@ -133,7 +134,7 @@ static json_t *list_triggers(const struct definition *definition, const struct p
 static void print_where(const struct definition *definition)
 {
     struct buffer words = {0};
-    job_view_where(definition, &words);
+    job_text_where(definition, &words);
     wrap_field("  where   ", "%s", (const char *)words.data);
     buffer_deinit(&words);
 }

@@ -9,6 +9,7 @@
 #include "node/cli/commands.h"
 #include "node/cli/output/grid.h"
 #include "node/cli/output/turn.h"
+#include "node/core/calendar/text/job_text.h"
 #include "node/io/clock.h"
 
 enum { REASON_BESIDE_SIZE_MAX = 8 }; // "exit 127"; a longer one is a remark
@@ -51,8 +52,9 @@ static void add_row(struct list *list, const struct job_view *view)
 {
     struct buffer when = {0}, where = {0};
     struct row *row = APPEND(list->rows, list->count, list->capacity);
-    job_view_when(&view->signed_.definition, &list->zone, clock_wall_ms(), &when);
-    job_view_where(&view->signed_.definition, &where);
+    job_text_when(&view->signed_.definition,
+                  &(struct job_text_reader){list->zone.zone, list->zone.name, clock_wall_ms(), false}, &when);
+    job_text_where(&view->signed_.definition, &where);
     *row = (struct row){.job = *view->row,
                         .when = keep(list, (const char *)when.data),
                         .where = keep(list, (const char *)where.data),

@@ -20,6 +20,7 @@
 #include "node/cli/output/turn.h"
 #include "node/cli/output/wrap.h"
 #include "node/core/calendar/due.h"
+#include "node/core/calendar/text/job_text.h"
 #include "node/core/calendar/text/phrase.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/cause/upstream.h"
@@ -221,7 +222,10 @@ static void print_not_due(const struct telling *telling)
     } else if (has_calendar(telling->definition)) {
         print_times_around(telling, asked.text);
     } else {
-        job_view_when(telling->definition, &telling->zone, telling->now_ms, &waits);
+        job_text_when(
+            telling->definition,
+            &(struct job_text_reader){telling->zone.zone, telling->zone.name, telling->now_ms, false},
+            &waits);
         wrap_format("%s was not due %s (%s); it has no times of its own: %s", job, asked.text,
                     telling->zone.name, (const char *)waits.data);
     }

@@ -9,7 +9,4 @@
 
 job_reading_key job_daily_read, job_daily_read_weekly;
 
-// The way back: "02:30 daily", "07:00 mon-fri". "": the expression is none of those.
-struct print_text job_daily_text(const char *expression);
-
 #endif

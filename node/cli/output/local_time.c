@@ -4,45 +4,15 @@
 
 #include "node/core/calendar/calendar.h"
 #include "node/core/calendar/instant.h"
+#include "node/core/calendar/text/wall_time.h"
 #include "node/core/calendar/trigger_error.h"
-
-struct wall {
-    struct calendar_date date;
-    const char *weekday;
-    int64_t day;
-    int hour, minute, second, millisecond;
-};
-
-static struct wall wall_of(const struct zone *zone, int64_t at_ms)
-{
-    static const char *const WEEKDAYS[] = {"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
-    int64_t unix_s = calendar_floor_divide(at_ms, 1000);
-    int64_t local_s = unix_s + zone_offset_at(zone, unix_s).utc_offset_s;
-    int64_t day = calendar_floor_divide(local_s, CALENDAR_DAY_S);
-    int second = (int)(local_s - day * CALENDAR_DAY_S);
-    return (struct wall){
-        .date = calendar_date_of(day),
-        .weekday = WEEKDAYS[calendar_weekday_of(day)],
-        .day = day,
-        .hour = second / 3600,
-        .minute = second / 60 % 60,
-        .second = second % 60,
-        .millisecond = (int)calendar_floor_modulo(at_ms, 1000),
-    };
-}
 
 static struct print_text print_near(const struct zone *zone, int64_t at_ms, int64_t now_ms, bool is_exact)
 {
-    struct wall wall = wall_of(zone, at_ms);
-    struct print_text date = {""}, seconds = {""};
-    int64_t distance = wall.day - wall_of(zone, now_ms).day;
-    if (at_ms == 0)
-        return print_format("-");
-    if (distance < -6 || distance > 6)
-        date = print_format("%04d-%02d-%02d ", (int)wall.date.year, (int)wall.date.month, (int)wall.date.day);
-    if (wall.second || is_exact)
-        seconds = print_format(":%02d", wall.second);
-    return print_format("%s %s%02d:%02d%s", wall.weekday, date.text, wall.hour, wall.minute, seconds.text);
+    char text[WALL_TIME_TEXT_ROOM] = "-";
+    if (at_ms)
+        wall_time_print(zone, at_ms, now_ms, is_exact, text);
+    return print_format("%s", text);
 }
 
 struct print_text local_time_short(const struct zone *zone, int64_t at_ms, int64_t now_ms)
@@ -57,7 +27,7 @@ struct print_text local_time_exact(const struct zone *zone, int64_t at_ms, int64
 
 struct print_text local_time_long(const struct zone *zone, int64_t at_ms)
 {
-    struct wall wall = wall_of(zone, at_ms);
+    struct wall_time wall = wall_time_of(zone, at_ms);
     struct zone_offset offset = zone_offset_at(zone, calendar_floor_divide(at_ms, 1000));
     return print_format("%s %04d-%02d-%02d %02d:%02d:%02d %s", wall.weekday, (int)wall.date.year,
                         (int)wall.date.month, (int)wall.date.day, wall.hour, wall.minute, wall.second,
@@ -66,7 +36,7 @@ struct print_text local_time_long(const struct zone *zone, int64_t at_ms)
 
 struct print_text local_time_of_day(const struct zone *zone, int64_t at_ms)
 {
-    struct wall wall = wall_of(zone, at_ms);
+    struct wall_time wall = wall_time_of(zone, at_ms);
     return print_format("%02d:%02d:%02d.%d", wall.hour, wall.minute, wall.second, wall.millisecond / 100);
 }
 
@@ -101,5 +71,5 @@ char *local_time_in_text(const struct zone *zone, const char *text, int64_t now_
 
 bool local_time_same_day(const struct zone *zone, int64_t a_ms, int64_t b_ms)
 {
-    return wall_of(zone, a_ms).day == wall_of(zone, b_ms).day;
+    return wall_time_of(zone, a_ms).day == wall_time_of(zone, b_ms).day;
 }

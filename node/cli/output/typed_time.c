@@ -8,6 +8,7 @@
 #include "node/core/calendar/calendar.h"
 #include "node/core/calendar/duration.h"
 #include "node/core/calendar/instant.h"
+#include "node/core/calendar/text/wall_time.h"
 #include "proto/limits.h"
 
 bool typed_time_parse_clock(const char *text, int64_t *ret_second)
@@ -28,17 +29,6 @@ bool typed_time_parse_clock(const char *text, int64_t *ret_second)
         return false;
     *ret_second = (int64_t)hour * 3600 + minute * 60 + second;
     return true;
-}
-
-int typed_time_find_weekday(const char *word, size_t size)
-{
-    static const char *const NAMES[] = {"sunday",   "monday", "tuesday", "wednesday",
-                                        "thursday", "friday", "saturday"};
-    for (int i = 0; i < 7; i++) {
-        if ((size == 3 || size == strlen(NAMES[i])) && strncasecmp(word, NAMES[i], size) == 0)
-            return i;
-    }
-    return -1;
 }
 
 static struct typed_time at_local(const struct typed_time_context *context, int64_t day, int64_t second)
@@ -82,7 +72,7 @@ static bool parse_day(const char *text, const struct typed_time_context *context
         second = 0;
     else if (!typed_time_parse_clock(clock, &second))
         return false;
-    int weekday = *clock ? typed_time_find_weekday(text, word) : -1;
+    int weekday = *clock ? wall_time_find_weekday(text, word) : -1;
     if (weekday >= 0) {
         int back = (calendar_weekday_of(day) - weekday + 7) % 7;
         bool is_past = context->direction == TYPED_TIME_PAST;

@@ -37,8 +37,6 @@ bool typed_time_parse(const char *text, const struct typed_time_context *context
 
 // "2:30", "02:30" or "02:30:15", as the second of the day.
 bool typed_time_parse_clock(const char *text, int64_t *ret_second) WARN_UNUSED;
-// "sun" or "Sunday": 0 ... 6, else -1. `size` is the word's.
-int typed_time_find_weekday(const char *word, size_t size);
 // What node/core/calendar/duration.h reads, and "5min", "5 minutes", "1 hour 30 min".
 bool typed_time_parse_duration(const char *text, uint64_t *ret_ms,
                                struct trigger_error *ret_error) WARN_UNUSED;

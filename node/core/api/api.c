@@ -27,7 +27,7 @@ static const struct {
     [CONTROL_MEMBERS] = {api_members, NULL},
     [CONTROL_AUTHORITY] = {api_authority, NULL},
     [CONTROL_PUT] = {api_put, NULL},
-    [CONTROL_JOBS] = {api_jobs, api_jobs_done},
+    [CONTROL_JOBS] = {api_jobs, api_list_more},
     [CONTROL_JOB] = {api_job, api_job_done},
     [CONTROL_RUNS] = {api_runs, api_runs_done},
     [CONTROL_LOGS] = {api_logs, api_logs_done},
@@ -149,7 +149,7 @@ void api_tick(struct api *api)
         [ANSWER_WAITING] = api_look_again,  [ANSWER_POLLING] = api_logs_more,
         [ANSWER_DRAINING] = api_drain_more, [ANSWER_REJOINING] = api_rejoin_more,
         [ANSWER_MEETING] = api_leave_met,   [ANSWER_HANDING_OVER] = api_leave_handed_over,
-        [ANSWER_LEAVING] = api_leave_more,  [ANSWER_LISTING] = api_jobs_done,
+        [ANSWER_LEAVING] = api_leave_more,  [ANSWER_LISTING] = api_list_more,
     };
     for (size_t i = api->answers->count; i-- > 0;) {
         struct answer *answer = api->answers->items[i];

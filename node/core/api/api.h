@@ -11,15 +11,18 @@
 
 struct answer;
 struct answers;
+struct directory_node;
 struct event_row;
 struct fleet;
 struct history_due;
 struct intake;
+struct job;
 struct jobs;
 struct ledger;
 struct message_latest;
 struct message_list;
 struct net;
+struct owner_rank;
 struct runs;
 struct self;
 
@@ -37,6 +40,9 @@ struct api {
 // The last reply to who named a job ("namespace/name") or a node that there is not: says which may be meant.
 void api_refuse_job(struct api *api, uint64_t client, const char *name);
 void api_refuse_node(struct api *api, uint64_t client, const char *name);
+// One id for each of the request's names. False: there is no such node, and it was refused.
+bool api_find_nodes(struct api *api, uint64_t client, const struct control_request *request,
+                    struct node_id *out) WARN_UNUSED;
 
 void api_request(struct api *api, uint64_t client, const struct control_request *request);
 void api_drained(struct api *api, uint64_t client); // it has read all that was said
@@ -62,6 +68,7 @@ void api_ask_latest(struct api *api, struct answer *answer);
 void api_status(struct api *api, uint64_t client, const struct control_request *request);
 void api_status_done(struct api *api, struct answer *answer);
 void api_members(struct api *api, uint64_t client, const struct control_request *request);
+void api_member_reply(struct api *api, uint64_t client, const struct directory_node *node);
 void api_clock_trust(struct api *api, uint64_t client, const struct control_request *request);
 void api_clock_trusted(struct api *api, struct answer *answer); // that is durable
 
@@ -72,10 +79,23 @@ void api_backup_done(struct api *api, struct answer *answer);
 
 // api_jobs.c
 void api_jobs(struct api *api, uint64_t client, const struct control_request *request);
-void api_jobs_done(struct api *api, struct answer *answer);
 void api_job(struct api *api, uint64_t client, const struct control_request *request);
 void api_job_done(struct api *api, struct answer *answer);
 void api_owner(struct api *api, uint64_t client, const struct control_request *request);
+struct api_job_state {   // as this node knows it, and whoever sees to the job told just now
+    const char *trouble; // NULL: none
+    bool is_paused, needs_person;
+};
+struct api_job_state api_job_state(const struct api *api, const struct job *job);
+int64_t api_job_next_ms(const struct api *api, const struct job *job); // 0: none is known
+// One line of a list each.
+void api_job_reply(struct api *api, uint64_t client, const struct job *job);
+void api_owner_reply(struct api *api, uint64_t client, const struct job *job, const struct owner_rank *rank);
+
+// api_list.c: those among all jobs that somebody looks for.
+void api_list_jobs(struct api *api, uint64_t client, const struct control_request *request);
+void api_list_heirs(struct api *api, uint64_t client, const struct control_request *request);
+void api_list_more(struct api *api, struct answer *answer);
 
 // api_look.c
 void api_look(struct api *api, uint64_t client, const struct control_request *request);

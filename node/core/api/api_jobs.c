@@ -3,6 +3,7 @@
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
 #include "node/core/calendar/due.h"
+#include "node/core/calendar/text/job_text.h"
 #include "node/core/client/answer.h"
 #include "node/core/intake/ask.h"
 #include "node/core/job/blackout.h"
@@ -13,7 +14,6 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/self/self.h"
 
-#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -35,18 +35,25 @@ static bool next_of_slot(const struct jobs_slot *slot, int64_t after_ms, int64_t
     return false;
 }
 
-static int64_t next_due_ms(const struct api *api, const struct job *job)
+// Of a period that counts from the end of a run only the next is known: that too may be overdue.
+static int64_t due_after_ms(const struct api *api, const struct job *job, int64_t after_ms, bool is_first)
 {
     int64_t next_ms = 0;
     for (size_t i = 0; i < job->slot_count; i++) {
+        const struct jobs_slot *slot = &job->slots[i];
         int64_t due_ms;
-        if (fixed_delay_is(&job->slots[i]) ? !fixed_delay_due_ms(api->jobs, job, &job->slots[i], &due_ms)
-                                           : !next_of_slot(&job->slots[i], api->self->wall_ms, &due_ms))
-            continue;
-        if (!next_ms || due_ms < next_ms)
+        bool has_one = fixed_delay_is(slot) ? fixed_delay_due_ms(api->jobs, job, slot, &due_ms) &&
+                                                  (is_first || due_ms > after_ms)
+                                            : next_of_slot(slot, after_ms, &due_ms);
+        if (has_one && (!next_ms || due_ms < next_ms))
             next_ms = due_ms;
     }
     return next_ms;
+}
+
+int64_t api_job_next_ms(const struct api *api, const struct job *job)
+{
+    return due_after_ms(api, job, api->self->wall_ms, true);
 }
 
 // The names of the keepers; returns that of the owner, "" where there is none.
@@ -88,6 +95,8 @@ static struct control_reply signed_of(const struct job *job, struct signed_recor
     for (const struct table_record *record = NULL;
          room && out->pause_count < ANSWER_LIST_MAX && (record = table_job_next_pause(job->row, record));)
         room->pauses[out->pause_count++] = table_record_bytes(record);
+    for (const struct table_record *record = NULL; (record = table_job_next_conflict(job->row, record));)
+        out->conflict_total++;
     return reply;
 }
 
@@ -98,48 +107,75 @@ static const char *trouble_at_owner(const struct api *api, const struct job *job
     return is_fresh ? job->told_trouble : jobs_trouble(job);
 }
 
-static void reply_job(struct api *api, uint64_t client, const struct job *job, struct signed_records *room)
+struct api_job_state api_job_state(const struct api *api, const struct job *job)
 {
+    // Only its owner knows that it has paused itself, or is too old for it.
+    const char *told = trouble_at_owner(api, job), *pause = told && streak_is_told(told) ? told : NULL;
+    const char *trouble = pause ? pause : jobs_complaint(api->jobs, job);
+    const struct jobs_last last = last_of(job);
+    if (!trouble && told && strncmp(told, JOBS_DENIED, strlen(JOBS_DENIED)) == 0)
+        trouble = told;
+    return (struct api_job_state){.trouble = trouble,
+                                  .is_paused = job->is_paused || pause,
+                                  .needs_person = trouble || (jobs_went_wrong(&last) && !job->is_paused)};
+}
+
+// What no reply has room for is cut off.
+static const char *text_in(struct buffer *words)
+{
+    char *text = (char *)words->data;
+    if (words->size > LIMIT_TEXT_SIZE_MAX) {
+        text[LIMIT_TEXT_SIZE_MAX] = '\0';
+        name_trim(text);
+    }
+    return text;
+}
+
+// The agent knows no reader's zone: instants are told in that of the job.
+static void word_job(const struct api *api, const struct job *job, struct buffer *when, struct buffer *where)
+{
+    const struct definition *definition = jobs_definition(api->jobs, job);
+    const struct zones_item *known = zones_find_item(&api->self->zones, definition->zone);
+    struct job_text_reader reader = {zone_utc(), "UTC", api->self->wall_ms, true};
+    if (known && known->zone)
+        reader = (struct job_text_reader){known->zone, known->name, api->self->wall_ms, true};
+    job_text_when(definition, &reader, when);
+    job_text_where(definition, where);
+}
+
+// Completes what signed_of has begun.
+static void reply_job(struct api *api, uint64_t client, const struct job *job, struct control_reply reply)
+{
+    const struct api_job_state state = api_job_state(api, job);
     const struct jobs_last last = last_of(job);
     const char *keepers[OWNER_KEEPER_COUNT] = {0};
+    struct control_job *out = &reply.is.job;
+    struct buffer when = {0}, where = {0};
     struct owner_rank rank;
     char blackout[BLACKOUT_TEXT_ROOM];
     owner_rank(api->jobs, job, NULL, 0, &rank);
     blackout_tell(job, api->self->wall_ms, blackout);
-    // Only its owner knows that it has paused itself, or is too old for it.
-    const char *told = trouble_at_owner(api, job), *pause = told && streak_is_told(told) ? told : NULL;
-    const char *trouble = pause ? pause : jobs_complaint(api->jobs, job);
-    if (!trouble && told && strncmp(told, JOBS_DENIED, strlen(JOBS_DENIED)) == 0)
-        trouble = told;
-    struct control_reply reply = signed_of(job, room);
-    struct control_job *out = &reply.is.job;
-    out->paused |= pause != NULL;
+    word_job(api, job, &when, &where);
+    out->paused = state.is_paused;
     out->running = job->live > 0;
     out->owner = name_rank(api, &rank, keepers);
     out->keepers = keepers;
     out->keeper_count = rank.count;
-    out->next_ms = next_due_ms(api, job);
+    out->next_ms = api_job_next_ms(api, job);
     out->last_due_ms = last.due_ms;
     out->last_status = last.status;
-    out->problem = trouble ? trouble : blackout;
+    out->problem = state.trouble ? state.trouble : blackout;
+    out->needs_person = state.needs_person;
+    out->when = text_in(&when);
+    out->where = text_in(&where);
     answer_reply(api->answers, client, &reply);
+    buffer_deinit(&when);
+    buffer_deinit(&where);
 }
 
-// Each is ranked among all nodes, so a step tells some of them; the answer keeps the name of the last.
-void api_jobs_done(struct api *api, struct answer *answer)
+void api_job_reply(struct api *api, uint64_t client, const struct job *job)
 {
-    uint64_t *scores = &api->self->effort.scores, most = *scores + OWNER_STEP_SCORES;
-    size_t at = jobs_count_up_to(api->jobs, answer->job);
-    for (; at < api->jobs->count && *scores < most; at++, *scores += OWNER_JOB_SCORES)
-        if (api->jobs->items[at]->row)
-            reply_job(api, answer->client, api->jobs->items[at], NULL);
-    if (at < api->jobs->count) {
-        snprintf(answer->job, sizeof answer->job, "%s", api->jobs->items[at - 1]->name);
-        answer->stage = ANSWER_LISTING;
-        answer->poll_ms = api->self->now_ms;
-        return;
-    }
-    answer_finish_anyway(api->answers, answer);
+    reply_job(api, client, job, signed_of(job, NULL));
 }
 
 static struct job *find_or_refuse(struct api *api, uint64_t client, const char *name)
@@ -187,7 +223,7 @@ void api_jobs(struct api *api, uint64_t client, const struct control_request *re
     if (request->name_count)
         reply_named(api, client, request);
     else
-        api_ask_latest(api, answer_new(api->answers, client, request));
+        api_list_jobs(api, client, request);
 }
 
 void api_job(struct api *api, uint64_t client, const struct control_request *request)
@@ -199,36 +235,54 @@ void api_job(struct api *api, uint64_t client, const struct control_request *req
         api_ask_latest(api, answer_new(api->answers, client, request));
 }
 
-void api_job_done(struct api *api, struct answer *answer)
+static void reply_whole(struct api *api, uint64_t client, const struct job *job)
 {
     struct signed_records room;
+    struct control_reply reply = signed_of(job, &room);
+    int64_t times_ms[CONTROL_NEXT_TIME_COUNT];
+    size_t count = 0;
+    for (int64_t due_ms = api_job_next_ms(api, job); due_ms && count < COUNT_OF(times_ms);
+         due_ms = due_after_ms(api, job, MAX_OF(due_ms, api->self->wall_ms), false))
+        times_ms[count++] = due_ms;
+    reply.is.job.next_times_ms = times_ms;
+    reply.is.job.next_time_count = count;
+    reply_job(api, client, job, reply);
+}
+
+void api_job_done(struct api *api, struct answer *answer)
+{
     struct job *job = find_or_refuse(api, answer->client, answer->job);
     if (job) {
-        reply_job(api, answer->client, job, &room);
+        reply_whole(api, answer->client, job);
         answer_last(api->answers, answer->client, 0, "%s", "");
     }
     answer_end(api->answers, answer);
 }
 
+void api_owner_reply(struct api *api, uint64_t client, const struct job *job, const struct owner_rank *rank)
+{
+    const char *keepers[OWNER_KEEPER_COUNT] = {0};
+    struct control_reply reply = {.kind = CONTROL_REPLY_OWNER,
+                                  .is.owner = {.job = job->name,
+                                               .owner = name_rank(api, rank, keepers),
+                                               .keepers = keepers,
+                                               .keeper_count = rank->count,
+                                               .is_each = job->is_each}};
+    answer_reply(api->answers, client, &reply);
+}
+
 void api_owner(struct api *api, uint64_t client, const struct control_request *request)
 {
-    struct job *job = find_or_refuse(api, client, request->job);
-    if (!job)
-        return;
     struct node_id without[CONTROL_NAME_COUNT_MAX];
-    for (size_t i = 0; i < request->name_count; i++) {
-        if (!fleet_find_node(api->fleet, request->names[i], &without[i])) {
-            api_refuse_node(api, client, request->names[i]);
-            return;
-        }
-    }
     struct owner_rank rank;
-    const char *keepers[OWNER_KEEPER_COUNT] = {0};
+    if (!request->job[0]) {
+        api_list_heirs(api, client, request);
+        return;
+    }
+    struct job *job = find_or_refuse(api, client, request->job);
+    if (!job || !api_find_nodes(api, client, request, without))
+        return;
     owner_rank(api->jobs, job, without, request->name_count, &rank);
-    struct control_reply reply = {.kind = CONTROL_REPLY_OWNER,
-                                  .is.owner = {.job = job->name, .owner = name_rank(api, &rank, keepers)}};
-    reply.is.owner.keepers = keepers;
-    reply.is.owner.keeper_count = rank.count;
-    answer_reply(api->answers, client, &reply);
+    api_owner_reply(api, client, job, &rank);
     answer_last(api->answers, client, 0, "%s", "");
 }

@@ -25,12 +25,8 @@ void api_queue(struct api *api, uint64_t client, const struct control_request *r
 {
     struct node_id nodes[CONTROL_NAME_COUNT_MAX];
     struct listener listener = {api->answers, client};
-    for (size_t i = 0; i < request->name_count; i++) {
-        if (!fleet_find_node(api->fleet, request->names[i], &nodes[i])) {
-            api_refuse_node(api, client, request->names[i]);
-            return;
-        }
-    }
+    if (!api_find_nodes(api, client, request, nodes))
+        return;
     struct answer *answer = answer_new(api->answers, client, request);
     if (!request->name_count || node_id_is_among(&api->self->id, nodes, request->name_count))
         queue_view_tell(api->intake->schedule,

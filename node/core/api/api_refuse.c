@@ -4,6 +4,7 @@
 #include "crdt/directory_node.h"
 #include "node/core/client/answer.h"
 #include "node/core/job/jobs.h"
+#include "node/core/membership/fleet.h"
 #include "node/core/self/self.h"
 #include "proto/typo.h"
 
@@ -25,4 +26,16 @@ void api_refuse_node(struct api *api, uint64_t client, const char *name)
             typo_offer(&typo, node->name);
     answer_last(api->answers, client, 4, "no node is called %s; %s", name,
                 typo_hint(&typo, "`katydid members` lists them").text);
+}
+
+bool api_find_nodes(struct api *api, uint64_t client, const struct control_request *request,
+                    struct node_id *out)
+{
+    for (size_t i = 0; i < request->name_count; i++) {
+        if (!fleet_find_node(api->fleet, request->names[i], &out[i])) {
+            api_refuse_node(api, client, request->names[i]);
+            return false;
+        }
+    }
+    return true;
 }

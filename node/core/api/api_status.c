@@ -4,6 +4,8 @@
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "crdt/table.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
 #include "node/core/api/problems.h"
 #include "node/core/client/answer.h"
 #include "node/core/intake/clock_judge.h"
@@ -75,6 +77,8 @@ void api_status_done(struct api *api, struct answer *answer)
         .listen_count = api->self->address_count,
         .problems = problems.list,
         .problem_count = problems.count,
+        .findings = problems.findings,
+        .finding_count = problems.count,
         .rejected = api->self->rejected,
         .repair_bytes = api->net->sync.repair_bytes,
         .records = (uint32_t)api->self->table.records.count,
@@ -87,18 +91,27 @@ void api_status_done(struct api *api, struct answer *answer)
     answer_close(api->answers, answer, problems.count ? 1 : 0, "%s", "");
 }
 
+void api_member_reply(struct api *api, uint64_t client, const struct directory_node *node)
+{
+    char address[ADDRESS_TEXT_ROOM], copy[ADDRESS_TEXT_ROOM] = "";
+    struct control_reply reply = {.kind = CONTROL_REPLY_MEMBER};
+    const struct members_node *member = gossip_find(api->fleet->gossip, &node->id);
+    fleet_show_member(api->fleet, node, &reply.is.member, address);
+    if (member && member->copy.ip_size && members_is_live(member))
+        address_print(&member->copy, copy);
+    reply.is.member.copy_address = copy;
+    answer_reply(api->answers, client, &reply);
+}
+
 void api_members(struct api *api, uint64_t client, const struct control_request *request)
 {
     (void)request;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
-        char address[ADDRESS_TEXT_ROOM];
-        struct control_reply reply = {.kind = CONTROL_REPLY_MEMBER};
         if (node->is_revoked && !node_id_equal(&node->id, &api->self->id))
             continue; // no member any more
         if (fleet_is_history(api->fleet, node))
             continue;
-        fleet_show_member(api->fleet, node, &reply.is.member, address);
-        answer_reply(api->answers, client, &reply);
+        api_member_reply(api, client, node);
     }
     answer_last(api->answers, client, 0, "%s", "");
 }

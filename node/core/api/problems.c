@@ -38,15 +38,32 @@ struct found {
     size_t unlisted_count, unlisted_capacity;
 };
 
-static void add_line(struct problems *problems, const char *text)
+static struct control_problem about(enum control_matter matter, const char *subject)
+{
+    return (struct control_problem){matter, subject, ""};
+}
+
+static struct control_problem about_node(const struct api *api, const struct node_id *id)
+{
+    return about(CONTROL_OF_NODE, fleet_node_name(api->fleet, id));
+}
+
+static struct control_problem about_job(const struct job *job)
+{
+    return about(definition_channel_name(job->name) ? CONTROL_OF_CHANNEL : CONTROL_OF_JOB, job->name);
+}
+
+static void add_line(struct problems *problems, struct control_problem finding, const char *text)
 {
     char *line = problems->text[problems->count];
     snprintf(line, sizeof problems->text[0], "%s", text);
+    finding.text = line;
+    problems->findings[problems->count] = finding;
     problems->list[problems->count++] = line;
 }
 
-PRINTF_LIKE(2, 3)
-static void add_problem(struct found *found, const char *format, ...)
+PRINTF_LIKE(3, 4)
+static void add_problem(struct found *found, struct control_problem finding, const char *format, ...)
 {
     static const uint8_t key[16]; // who makes two texts alike only hides one of them in a number
     struct problems *problems = found->problems;
@@ -56,7 +73,7 @@ static void add_problem(struct found *found, const char *format, ...)
         if (strcmp(problems->list[i], text) == 0)
             return; // jobs may share one
     if (problems->count < PROBLEMS_COUNT_MAX - 1) {
-        add_line(problems, text);
+        add_line(problems, finding, text);
         return;
     }
     *APPEND(found->unlisted, found->unlisted_count, found->unlisted_capacity) =
@@ -79,7 +96,7 @@ static void add_rest(struct found *found)
         count += found->unlisted[i] != found->unlisted[i - 1];
     snprintf(text, sizeof text, "and %zu more", count);
     if (count)
-        add_line(found->problems, text);
+        add_line(found->problems, about(CONTROL_OF_MORE, ""), text);
     free(found->unlisted);
 }
 
@@ -92,7 +109,8 @@ static void compare_zone_data(const struct api *api, struct found *found)
         if (members_is_self(members, node) || !members_is_live(node) || !node->zone_data[0] ||
             strcmp(node->zone_data, api->self->zones.version) == 0)
             continue;
-        add_problem(found, "time zone data differs from that of node %.63s: %s here, %s there",
+        add_problem(found, about_node(api, &node->id),
+                    "time zone data differs from that of node %.63s: %s here, %s there",
                     fleet_node_name(api->fleet, &node->id), api->self->zones.version, node->zone_data);
     }
 }
@@ -118,7 +136,7 @@ static void compare_names(const struct api *api, struct found *found)
         if (strcmp(nodes[i - 1]->name, nodes[i]->name) != 0)
             continue;
         hex_encode(nodes[nodes[i - 1]->has_lost_name ? i - 1 : i]->id.b, NODE_ID_SIZE, id);
-        add_problem(found,
+        add_problem(found, about(CONTROL_OF_NODE, nodes[i]->name),
                     "two nodes are called %.63s: jobs pinned to that name run on the one that came later; "
                     "`katydid expel %.8s` takes the other out",
                     nodes[i]->name, id);
@@ -135,7 +153,7 @@ static void find_copies(const struct api *api, struct found *found)
             continue;
         address_print(&members->nodes[i]->copy, address);
         add_problem(
-            found,
+            found, about(CONTROL_OF_CLONE, fleet_node_name(api->fleet, &members->nodes[i]->id)),
             "node %.63s lives twice: the copy at %s stands aside; `katydid join --anew -` there, with a "
             "token of `katydid invite`, makes it a machine of its own",
             fleet_node_name(api->fleet, &members->nodes[i]->id), address);
@@ -154,7 +172,7 @@ static void find_ending(const struct api *api, const struct authority_log_operat
         jobs += api->jobs->items[k]->row && node_id_equal(&api->jobs->items[k]->signer, &operator_->id);
     if (jobs)
         add_problem(
-            found,
+            found, about(CONTROL_OF_OPERATOR, operator_->name),
             "%zu job%s of operator %.63s end with their term, in %lld h: `katydid key grant %.63s --expires "
             "TIME`",
             jobs, jobs == 1 ? "" : "s", operator_->name, (long long)(left_ms / 3600000), operator_->name);
@@ -170,13 +188,13 @@ static void find_terms(const struct api *api, struct found *found)
         if (operator_->is_revoked)
             continue;
         if (permission_is_postdated(log, &operator_->id, api->self->wall_ms))
-            add_problem(found,
+            add_problem(found, about(CONTROL_OF_OPERATOR, operator_->name),
                         "the term of operator %.63s was granted under a clock far ahead and does not hold: "
                         "`katydid key grant %.63s --expires TIME`",
                         operator_->name, operator_->name);
         else if (permission_has_ended(log, &operator_->id, api->self->wall_ms))
             add_problem(
-                found,
+                found, about(CONTROL_OF_OPERATOR, operator_->name),
                 "the term of operator %.63s has ended: `katydid key revoke %.63s --adopt` closes it, so "
                 "that nothing can be dated back into it; `key grant` renews it",
                 operator_->name, operator_->name);
@@ -190,13 +208,13 @@ static bool is_out(const struct api *api, struct found *found)
     char address[ADDRESS_TEXT_ROOM];
     if (api->self->is_expelled)
         add_problem(
-            found,
+            found, about_node(api, &api->self->id),
             "this node was expelled from its fleet and starts nothing; for a new place in it: `katydid "
             "invite` on a member, `katydid join --anew -` here");
     else if (api->fleet->twin.is_aside) {
         address_print(&api->fleet->twin.address, address);
         add_problem(
-            found,
+            found, about(CONTROL_OF_CLONE, fleet_node_name(api->fleet, &api->self->id)),
             "this is a copy of node %.63s, which lives at %s: it stands aside and starts nothing; for a "
             "place of its own: `katydid invite` on a member, `katydid join --anew -` here",
             fleet_node_name(api->fleet, &api->self->id), address);
@@ -216,7 +234,7 @@ static void find_dead(const struct api *api, struct found *found)
         const char *name = fleet_node_name(api->fleet, &node->id);
         duration_print((api->self->now_ms - MAX_OF(node->heard_ms, api->self->booted_ms)) / 1000 * 1000,
                        span);
-        add_problem(found,
+        add_problem(found, about(CONTROL_OF_NODE, name),
                     "node %.63s has not answered for %s; if it is gone for good, `katydid expel %.63s`", name,
                     span, name);
     }
@@ -243,7 +261,8 @@ static void find_unfit(const struct api *api, struct found *found)
         bool is_here = !members_is_self(members, node) && members_is_live(node) && node->record.size;
         const char *reason = is_here ? unfit_text(node) : NULL;
         if (reason)
-            add_problem(found, "node %.63s cannot see to all jobs: %s; `katydid status` there",
+            add_problem(found, about_node(api, &node->id),
+                        "node %.63s cannot see to all jobs: %s; `katydid status` there",
                         fleet_node_name(api->fleet, &node->id), reason);
     }
 }
@@ -257,7 +276,7 @@ static void find_silent(const struct api *api, struct found *found)
             const char *name = fleet_node_name(api->fleet, &job->asked[k].id);
             if (job->asked[k].answered || job->asked[k].tries < TAKEOVER_SILENT_TRIES)
                 continue;
-            add_problem(found,
+            add_problem(found, about(CONTROL_OF_NODE, name),
                         "node %.63s does not say what it knows of jobs, so they wait: restart its agent, or "
                         "`katydid expel %.63s`",
                         name, name);
@@ -278,10 +297,10 @@ static void find_failures(const struct api *api, uint64_t asked_ms, struct found
         const char *outcome = ledger_status_text(is_own ? job->last.status : job->told.status);
         const char *channel = definition_channel_name(job->name);
         if (channel)
-            add_problem(found, "channel %s cannot send: %s; `katydid notify test %s`", channel, outcome,
-                        channel);
+            add_problem(found, about_job(job), "channel %s cannot send: %s; `katydid notify test %s`",
+                        channel, outcome, channel);
         else
-            add_problem(found, "job %s: %s; `katydid why %s`", name, outcome, name);
+            add_problem(found, about_job(job), "job %s: %s; `katydid why %s`", name, outcome, name);
     }
 }
 
@@ -299,33 +318,36 @@ static void find_complaints(const struct api *api, uint64_t asked_ms, struct fou
         snprintf(reason, sizeof reason, "%s%s", is_told ? "another node says: " : "", problem);
         name_trim(reason);
         if (problem == jobs_zone_problem(api->jobs, job))
-            add_problem(found, "%s", problem);
+            add_problem(found, about_node(api, &api->self->id), "%s", problem);
         else if (strchr(problem, '`'))
-            add_problem(found, "job %s: %s", name, reason);
+            add_problem(found, about_job(job), "job %s: %s", name, reason);
         else
-            add_problem(found, "job %s: %s%s `katydid edit %s`", name, reason, strchr(reason, '?') ? "" : ";",
-                        name);
+            add_problem(found, about_job(job), "job %s: %s%s `katydid edit %s`", name, reason,
+                        strchr(reason, '?') ? "" : ";", name);
     }
 }
 
 static void find_own(const struct api *api, struct found *found)
 {
+    const struct control_problem own = about_node(api, &api->self->id);
     if (api->self->storage == EVENT_STORAGE_FULL)
-        add_problem(found, "the disk is full: no new definitions are taken; free some space below the node's "
-                           "directory");
+        add_problem(found, own,
+                    "the disk is full: no new definitions are taken; free some space below the node's "
+                    "directory");
     if (api->self->storage == EVENT_STORAGE_FAILED)
-        add_problem(found,
+        add_problem(found, own,
                     "the disk does not keep what is written to it: nothing is claimed here; replace it");
     if (api->self->is_ready && !api->self->slots)
-        add_problem(found, "nothing starts here, for the runner cannot note it: check the disk below the "
-                           "node's directory, then restart the agent");
+        add_problem(found, own,
+                    "nothing starts here, for the runner cannot note it: check the disk below the "
+                    "node's directory, then restart the agent");
     if (!clock_is_trusted(api->self))
-        add_problem(found, "the clock is not trusted: %.120s; set it, or `katydid clock trust`",
+        add_problem(found, own, "the clock is not trusted: %.120s; set it, or `katydid clock trust`",
                     api->self->clock.reason);
     if (api->self->confined == MEMBER_CONFINED_NO)
-        add_problem(found, "the network process is not confined: %.200s", api->self->confined_text);
+        add_problem(found, own, "the network process is not confined: %.200s", api->self->confined_text);
     if (discovery_needs_person(api->net))
-        add_problem(found,
+        add_problem(found, own,
                     "no other node answers this one: see to its network; if the others have moved, say where "
                     "any of them is now with `katydid rejoin ADDRESS`");
 }
@@ -335,7 +357,7 @@ static void find_waiting(const struct api *api, struct found *found)
 {
     const struct queue_entry *first = queue_find_after(&api->jobs->queue, NULL);
     if (first && first->state == QUEUE_WAITING && api->self->now_ms - first->since_ms >= PROBLEMS_WAIT_MS)
-        add_problem(found,
+        add_problem(found, about_job(first->owner),
                     "job %s has waited for its turn here for more than an hour; `katydid queue` shows behind "
                     "whom, `agent --slots` gives more room",
                     name_short_job(((const struct job *)first->owner)->name));
@@ -355,7 +377,8 @@ static void find_all(const struct api *api, uint64_t asked_ms, struct found *fou
     compare_names(api, found);
     find_copies(api, found);
     if (api->self->authority.has_fork)
-        add_problem(found, "the root key signed two different entries with one number: find out who has it");
+        add_problem(found, about(CONTROL_OF_FLEET, ""),
+                    "the root key signed two different entries with one number: find out who has it");
 }
 
 void problems_find(const struct api *api, uint64_t asked_ms, struct problems *ret)

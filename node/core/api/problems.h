@@ -5,8 +5,7 @@
 #ifndef NODE_CORE_API_PROBLEMS_H
 #define NODE_CORE_API_PROBLEMS_H
 
-#include <stddef.h>
-#include <stdint.h>
+#include "proto/control.h"
 
 struct api;
 
@@ -18,6 +17,8 @@ enum {
 struct problems {
     char text[PROBLEMS_COUNT_MAX][PROBLEMS_TEXT_ROOM];
     const char *list[PROBLEMS_COUNT_MAX]; // of text
+    struct control_problem
+        findings[PROBLEMS_COUNT_MAX]; // the same; subjects are borrowed until the step ends
     size_t count;
 };
 

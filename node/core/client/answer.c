@@ -23,6 +23,11 @@ static void answer_free(struct answer *answer)
     free(answer->segments);
     free(answer->unreachable);
     free(answer->live);
+    if (answer->list) {
+        heap_deinit(&answer->list->soonest);
+        free(answer->list->owners);
+    }
+    free(answer->list);
     free(answer);
 }
 

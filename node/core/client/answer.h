@@ -6,6 +6,7 @@
 #ifndef NODE_CORE_CLIENT_ANSWER_H
 #define NODE_CORE_CLIENT_ANSWER_H
 
+#include "node/core/calendar/heap.h"
 #include "node/core/ledger/history.h"
 #include "proto/base.h"
 #include "proto/bytes.h"
@@ -31,6 +32,18 @@ enum answer_stage {
     ANSWER_HANDING_OVER, // until others have what it keeps
     ANSWER_LEAVING,      // until the word of it has spread
     ANSWER_STAGE_COUNT,
+};
+
+struct answer_list {            // which jobs are wanted, and how far the search has come (api/api_list.c)
+    char search[NAME_JOB_ROOM]; // in capitals
+    char after[NAME_JOB_ROOM];
+    char last[NAME_JOB_ROOM]; // that was looked at
+    bool failed, conflicts;
+    struct node_id *owners; // owned; none: whoever owns it
+    size_t owner_count;
+    struct heap soonest; // with at_ms: the indexes of the jobs that match and were not told yet
+    struct control_tally tally;
+    uint32_t told_count;
 };
 
 struct answer {
@@ -64,6 +77,7 @@ struct answer {
     uint64_t ticket;          // STORING: the last write it waits for
     struct control_put *puts; // owned; texts are owned copies
     size_t put_count;
+    struct answer_list *list; // owned; of JOBS, and of OWNER without a job
 };
 
 struct answer_live_run {

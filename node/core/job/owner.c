@@ -105,9 +105,9 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
     for (size_t i = 0; i < view->count; i++) {
         const struct owner_view_node *node = &view->nodes[i];
         struct candidate candidate = candidate_of(job, &reach, node);
-        bool is_beaten =
+        bool is_behind =
             first.count == OWNER_KEEPER_COUNT && candidate.class > first.items[first.count - 1].class;
-        if (is_beaten || node_id_is_among(&node->rank.id, without, without_count))
+        if (is_behind || node_id_is_among(&node->rank.id, without, without_count))
             continue;
         candidate.place = rendezvous_draw(&key, &node->rank);
         jobs->self->effort.scores++;
@@ -120,15 +120,15 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
 }
 
 // Who has place k of n finds somebody before it after n / k draws: ln n on average.
-bool owner_is_another(struct jobs *jobs, const struct job *job)
+static bool is_beaten(struct jobs *jobs, const struct job *job, const struct owner_view_node *node)
 {
     const struct owner_view *view = owner_view_get(jobs);
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
     const struct hash key = job_hash_of(job->name, job->life);
     struct candidate own = {.class = CLASS_KEEPER};
-    if (view->own) {
-        own = candidate_of(job, &reach, view->own);
-        own.place = rendezvous_draw(&key, &view->own->rank);
+    if (node) {
+        own = candidate_of(job, &reach, node);
+        own.place = rendezvous_draw(&key, &node->rank);
     }
     for (size_t i = 0; i < view->count; i++) {
         struct candidate other = candidate_of(job, &reach, &view->nodes[i]);
@@ -140,6 +140,18 @@ bool owner_is_another(struct jobs *jobs, const struct job *job)
             return true;
     }
     return false;
+}
+
+bool owner_is_another(struct jobs *jobs, const struct job *job)
+{
+    return is_beaten(jobs, job, owner_view_get(jobs)->own);
+}
+
+bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_node *node)
+{
+    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    jobs->self->effort.scores++;
+    return owner_may_run(job, &reach, node) && (job->is_each || !is_beaten(jobs, job, node));
 }
 
 bool owner_may_keep(const struct jobs *jobs, const struct job *job, const struct node_id *id)

@@ -49,6 +49,8 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
                 struct owner_rank *ret_rank);
 // Does a node that may run the job come before this one? Much cheaper than all of the order.
 bool owner_is_another(struct jobs *jobs, const struct job *job);
+// Is it for this node of the view to see to the job? As cheap.
+bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_node *node);
 // May this node of the view run the job now?
 bool owner_may_run(const struct job *job, const struct jobs_reach *reach, const struct owner_view_node *node);
 // Stands among the first of the order when nobody is thought dead: it may hold records of the job.

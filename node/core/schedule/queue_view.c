@@ -28,6 +28,8 @@ static void tell_node(const struct schedule *schedule, const struct queue_view *
                      .running = (uint32_t)queue->running_count,
                      .frozen = (uint32_t)queue->frozen_count,
                      .waiting = (uint32_t)(queue->waiting_count + queue->shut_out.count)}};
+    for (size_t i = 0; i < schedule->jobs->count; i++)
+        reply.is.queue.jobs_owned += schedule->jobs->items[i]->tenure.role == TENURE_OWNER;
     view->tell(view->context, &reply);
 }
 

@@ -10,6 +10,10 @@
     {                                                                                                        \
         "local", "ask no other node", false                                                                  \
     }
+#define AFTER                                                                                                \
+    {                                                                                                        \
+        "after", "the next page: jobs whose names come after this one", false                                \
+    }
 #define OF_RUN                                                                                               \
     {                                                                                                        \
         "run", "the id of a run, or how it begins", false                                                    \
@@ -21,13 +25,19 @@ static const struct route ROUTES[] = {
      ROUTE_ENDS, {LOCAL}},
     {"/v1/members", "The nodes, as this one sees them", CONTROL_MEMBERS, PART(MEMBER), &format_json, ROUTE_ENDS,
      {{0}}},
-    {"/v1/jobs", "The jobs, by name", CONTROL_JOBS, PART(JOB), &format_json, ROUTE_ENDS,
-     {LOCAL}},
+    {"/v1/jobs", "The jobs, by name", CONTROL_JOBS, PART(JOB) | PART(TALLY), &format_json, ROUTE_ENDS,
+     {{"search", "a part of the name, in any case", false},
+      {"failed", "those that need a person: they went wrong last, or have a problem", false},
+      {"conflicts", "those that were changed in two places at once", false}, {"node", "those that it owns", false},
+      {"at_ms", "those due until then, the soonest first", false}, AFTER,
+      {"limit", "so many at most, and a tally of all that match", false}, LOCAL}},
     {"/v1/job", "One job, with its pauses and conflicts", CONTROL_JOB, PART(JOB), &format_json, ROUTE_ENDS,
      {{"job", "its name", true}, LOCAL}},
-    {"/v1/owner", "Who owns a job, and who keeps its records", CONTROL_OWNER, PART(OWNER), &format_json, ROUTE_ENDS,
-     {{"job", "its name", true}, {"names", "as if these nodes were dead", false}}},
-    {"/v1/queue", "What runs and waits on each node", CONTROL_QUEUE, PART(QUEUE) | PART(TURN), &format_json, ROUTE_ENDS,
+    {"/v1/owner", "Who owns a job, and who keeps its records; or who would inherit the jobs of some nodes",
+     CONTROL_OWNER, PART(OWNER) | PART(TALLY), &format_json, ROUTE_ENDS,
+     {{"job", "its name; else all that `names` own, and a tally", false}, {"names", "as if these nodes were dead", false},
+      {"failed", "those that nobody would inherit", false}, AFTER, {"limit", "so many at most", false}}},
+    {"/v1/queue", "What runs and waits on each node, and how many jobs it owns", CONTROL_QUEUE, PART(QUEUE) | PART(TURN), &format_json, ROUTE_ENDS,
      {{"job", "of this job alone", false}, {"names", "of these nodes alone", false},
       {"limit", "runs of each node", false}, LOCAL}},
     {"/v1/runs", "What became of each due time, the newest first", CONTROL_RUNS, PART(RUN), &format_json, ROUTE_ENDS,

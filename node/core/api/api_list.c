@@ -1,0 +1,192 @@
+// api_list.c - looks through all jobs for those that somebody wants, some in each step.
+//
+// What is cheap to ask is asked first, and only what is told is ranked among all nodes. Jobs come and go
+// between two steps, so the answer keeps a name, not a place.
+#include "node/core/api/api.h"
+
+#include "crdt/table_job.h"
+#include "node/core/calendar/ascii.h"
+#include "node/core/client/answer.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/owner.h"
+#include "node/core/self/self.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum {                      // in the scores of job/owner.h
+    LIST_NEXT_SCORES = 8,   // to find a due time
+    LIST_REPLY_SCORES = 24, // to decode, word and encode a job
+};
+
+struct step {
+    struct api *api;
+    struct answer *answer;
+    struct answer_list *list;
+    const struct owner_view_node *owners[CONTROL_NAME_COUNT_MAX]; // those of the list that count now
+    size_t owner_count;
+};
+
+static struct answer *list_new(struct api *api, uint64_t client, const struct control_request *request,
+                               const struct node_id *owners, size_t owner_count)
+{
+    struct answer *answer = answer_new(api->answers, client, request);
+    struct answer_list *list = answer->list = base_alloc(1, sizeof *list);
+    *list =
+        (struct answer_list){.failed = request->failed,
+                             .conflicts = request->conflicts,
+                             .owners = owner_count ? base_copy(owners, owner_count * sizeof *owners) : NULL,
+                             .owner_count = owner_count};
+    answer->failed = false; // others tell of all jobs, or one that has recovered would stay failed here
+    snprintf(list->after, sizeof list->after, "%s", request->after ? request->after : "");
+    for (size_t i = 0; request->search && request->search[i] && i + 1 < sizeof list->search; i++)
+        list->search[i] = ascii_upper(request->search[i]);
+    return answer;
+}
+
+void api_list_jobs(struct api *api, uint64_t client, const struct control_request *request)
+{
+    const struct control_request named = {.names = &request->node,
+                                          .name_count = request->node && request->node[0]};
+    struct node_id owner;
+    if (api_find_nodes(api, client, &named, &owner))
+        api_ask_latest(api, list_new(api, client, request, &owner, named.name_count));
+}
+
+void api_list_heirs(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct node_id dead[CONTROL_NAME_COUNT_MAX];
+    if (!request->name_count)
+        answer_last(api->answers, client, 2, "name a job, or the nodes whose jobs are meant");
+    else if (api_find_nodes(api, client, request, dead))
+        api_list_more(api, list_new(api, client, request, dead, request->name_count));
+}
+
+// As people see the name: else every job of the default namespace would have an m, a, i and n.
+static bool has_in_name(const struct job *job, const char *search)
+{
+    const char *name = strchr(search, '/') ? job->name : name_short_job(job->name);
+    for (; *name; name++)
+        if (ascii_begins_with(name, search))
+            return true;
+    return false;
+}
+
+static bool is_of_owners(const struct step *step, const struct job *job)
+{
+    for (size_t i = 0; i < step->owner_count; i++)
+        if (owner_is(step->api->jobs, job, step->owners[i]))
+            return true;
+    return !step->list->owner_count;
+}
+
+static bool has_room(const struct step *step)
+{
+    return !step->answer->limit || step->list->told_count < step->answer->limit;
+}
+
+static bool is_on_page(const struct step *step, const struct job *job)
+{
+    return has_room(step) && strcmp(job->name, step->list->after) > 0;
+}
+
+static void tell_job(struct step *step, const struct job *job)
+{
+    step->list->told_count++;
+    step->api->self->effort.scores += LIST_REPLY_SCORES;
+    api_job_reply(step->api, step->answer->client, job);
+}
+
+static void look_at_due(struct step *step, const struct job *job)
+{
+    int64_t next_ms = api_job_state(step->api, job).is_paused ? 0 : api_job_next_ms(step->api, job);
+    step->api->self->effort.scores += LIST_NEXT_SCORES;
+    if (!next_ms || next_ms > step->answer->at_ms)
+        return;
+    step->list->tally.match_count++;
+    if (is_on_page(step, job))
+        heap_set(&step->list->soonest, job->index, next_ms);
+}
+
+static void look_at_job(struct step *step, const struct job *job)
+{
+    struct answer_list *list = step->list;
+    if (!has_in_name(job, list->search) || (list->conflicts && !table_job_next_conflict(job->row, NULL)) ||
+        (list->failed && !api_job_state(step->api, job).needs_person) || !is_of_owners(step, job))
+        return;
+    if (step->answer->at_ms) {
+        look_at_due(step, job);
+        return;
+    }
+    list->tally.match_count++;
+    if (is_on_page(step, job))
+        tell_job(step, job);
+}
+
+static void look_at_heir(struct step *step, const struct job *job)
+{
+    struct answer_list *list = step->list;
+    struct owner_rank rank;
+    if (!is_of_owners(step, job))
+        return;
+    owner_rank(step->api->jobs, job, list->owners, list->owner_count, &rank);
+    list->tally.orphan_count += rank.nobody_eligible;
+    if (list->failed && !rank.nobody_eligible)
+        return;
+    list->tally.match_count++;
+    if (!is_on_page(step, job))
+        return;
+    list->told_count++;
+    api_owner_reply(step->api, step->answer->client, job, &rank);
+}
+
+// These two go on until the effort of this step has reached `most`. False: there is more.
+static bool look_on(struct step *step, uint64_t most)
+{
+    const struct jobs *jobs = step->api->jobs;
+    uint64_t *scores = &step->api->self->effort.scores;
+    size_t at = jobs_count_up_to(jobs, step->list->last);
+    for (; at < jobs->count && *scores < most; at++, *scores += OWNER_JOB_SCORES) {
+        if (!jobs->items[at]->row)
+            continue;
+        step->list->tally.job_count++;
+        (step->answer->kind == CONTROL_OWNER ? look_at_heir : look_at_job)(step, jobs->items[at]);
+    }
+    if (at)
+        snprintf(step->list->last, sizeof step->list->last, "%s", jobs->items[at - 1]->name);
+    return at == jobs->count;
+}
+
+static bool tell_soonest(struct step *step, uint64_t most)
+{
+    const struct jobs *jobs = step->api->jobs;
+    struct heap_entry first;
+    while (has_room(step) && heap_first(&step->list->soonest, &first)) {
+        const struct job *job = first.index < jobs->index_count ? jobs->by_index[first.index] : NULL;
+        if (step->api->self->effort.scores >= most)
+            return false;
+        heap_remove(&step->list->soonest, first.index);
+        if (job && job->row)
+            tell_job(step, job);
+    }
+    return true;
+}
+
+void api_list_more(struct api *api, struct answer *answer)
+{
+    struct step step = {.api = api, .answer = answer, .list = answer->list};
+    const struct owner_view *view = owner_view_get(api->jobs);
+    uint64_t most = api->self->effort.scores + OWNER_STEP_SCORES;
+    for (size_t i = 0; i < view->count && step.owner_count < COUNT_OF(step.owners); i++)
+        if (node_id_is_among(&view->nodes[i].rank.id, step.list->owners, step.list->owner_count))
+            step.owners[step.owner_count++] = &view->nodes[i];
+    if (!look_on(&step, most) || !tell_soonest(&step, most)) {
+        answer->stage = ANSWER_LISTING;
+        answer->poll_ms = api->self->now_ms;
+        return;
+    }
+    if (answer->limit || answer->kind == CONTROL_OWNER)
+        answer_reply(api->answers, answer->client,
+                     &(struct control_reply){.kind = CONTROL_REPLY_TALLY, .is.tally = step.list->tally});
+    answer_finish_anyway(api->answers, answer);
+}
