@@ -65,7 +65,7 @@ static void a_page_is_told_and_all_that_match_are_counted(void **state)
     assert_string_equal(LIST(.search = "j01", .limit = 2, .after = "main/j018"), "j019");
     assert_int_equal(tally.match_count, 10);
     assert_int_equal(tally.job_count, 30);
-    assert_string_equal(LIST(.search = "ai", .limit = 2), ""); // nobody sees "main/"
+    assert_string_equal(LIST(.search = "mai", .limit = 2), ""); // nobody sees "main/"
     assert_string_equal(LIST(.search = "main/j029"), "j029");
     assert_int_equal(heard->count, 1); // without a limit no tally, which an older command would not know
     assert_string_equal(heard->replies[0].is.job.when, "every 1s");
