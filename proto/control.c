@@ -7,7 +7,7 @@
 #include "proto/control.pb-c.h"
 
 static const struct codec_field REQUEST_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_LOOK),
+    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_STORY),
     CODEC_JOB_TEXT(2, struct control_request, job),
     CODEC_TEXT(3, struct control_request, run, LIMIT_TEXT_SIZE_MAX),
     CODEC_BLOBS(4, struct control_request, records, record_count, CONTROL_RECORD_COUNT_MAX,
@@ -28,6 +28,7 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_ANY(41, struct control_request, conflicts),
     CODEC_TEXT(42, struct control_request, node, LIMIT_TEXT_SIZE_MAX),
     CODEC_JOB_TEXT(43, struct control_request, after),
+    CODEC_INSTANT(70, struct control_request, until_ms),
 };
 static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct control_request),
                                             .descriptor = &katydid__control__request__descriptor,
@@ -158,6 +159,7 @@ static const struct codec_field RUN_FIELDS[] = {
     CODEC_ANY(26, struct control_run, is_part),
     CODEC_ANY(27, struct control_run, part_number),
     CODEC_TEXT(28, struct control_run, part_text, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(70, struct control_run, duplicate_count),
 };
 
 // Whether there is a run, and whether it is a duplicate, is told by the id alone.
@@ -224,6 +226,8 @@ static const struct codec_field STORY_FIELDS[] = {
     CODEC_TEXT(3, struct control_story, what, LIMIT_TEXT_SIZE_MAX),
     CODEC_JOB_TEXT(4, struct control_story, job),
     CODEC_ANY(5, struct control_story, stamp),
+    CODEC_NUMBER(70, struct control_story, kind, CONTROL_STORY_OTHER, CONTROL_STORY_BACK),
+    CODEC_TEXT(71, struct control_story, about, LIMIT_TEXT_SIZE_MAX),
 };
 
 static const struct codec_field PUT_FIELDS[] = {
@@ -363,6 +367,7 @@ static const struct codec_field REPLY_FIELDS[] = {
     CODEC_ANY(5, struct control_reply, complete),
     CODEC_TEXTS(6, struct control_reply, unreachable, unreachable_count, CONTROL_NAME_COUNT_MAX,
                 LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(70, struct control_reply, next_ms),
 };
 static const struct codec_record REPLY = {
     CODEC_ROWS(REPLY_FIELDS, struct control_reply), .descriptor = &katydid__control__reply__descriptor,
@@ -393,7 +398,7 @@ static struct codec_json_shape shape_of_reply(enum control_reply_kind kind, cons
 {
     if (kind == CONTROL_REPLY_RECORD)
         return (struct codec_json_shape){&RECORD, REPLY.descriptor, NULL};
-    return kind == CONTROL_REPLY_END ? shape_of(&REPLY, "exit_status,text,complete,unreachable")
+    return kind == CONTROL_REPLY_END ? shape_of(&REPLY, "exit_status,text,complete,unreachable,next_ms")
                                      : shape_of(&PARTS[kind].record, only);
 }
 
@@ -437,6 +442,7 @@ bool control_is_for_guests(enum control_request_kind kind)
     case CONTROL_INVITES:
     case CONTROL_QUEUE:
     case CONTROL_LOOK:
+    case CONTROL_STORY:
         return true;
     case CONTROL_DRAIN:
     case CONTROL_LEAVE:

@@ -30,6 +30,9 @@ enum control_request_kind {
     // instead what is signed of those alone, in this order
     CONTROL_JOBS,
     CONTROL_JOB, // one; of a deleted name its life alone
+    // reply.run each, the newest first. With until_ms a page of that window: all its due times that are later
+    // than the end's next_ms, which is the until_ms of the next page. Stretches are cut to fit, and `limit`
+    // only says how large a page is to be, roughly.
     CONTROL_RUNS,
     CONTROL_LOGS, // of `run`, or of the last run of `job`; of a whole reply.run for each part instead
     CONTROL_WHY,  // reply.why, reply.run for each part, reply.story each
@@ -51,6 +54,9 @@ enum control_request_kind {
     // `run` too, `limit` segments of that output from from_number on
     CONTROL_BACKUP,
     CONTROL_LOOK, // what would keep `job` from starting on the other nodes that it names: reply.story each
+    // reply.story each: what the nodes wrote from since_ms to until_ms, the oldest first, `limit` lines at
+    // most; the end's next_ms is the since_ms of the next page
+    CONTROL_STORY,
 };
 
 // Does it only read, or change nothing but by records that somebody has signed? All else is done in the name
@@ -63,7 +69,7 @@ struct control_request {
     const char *run; // hexadecimal id or prefix, or ""
     const struct bytes *records;
     size_t record_count;
-    int64_t since_ms;
+    int64_t since_ms, until_ms;
     int64_t at_ms;
     uint32_t limit; // 0: the default
     bool failed, duplicates, follow, undo, now, erase, local;
@@ -183,6 +189,7 @@ struct control_run { // one row per due time (or a stretch of them), or per run
     int64_t claimed_ms, started_ms, ended_ms;
     int32_t exit_code, signal;
     uint32_t copies;
+    uint32_t duplicate_count; // so many times more than once it ran
     bool is_duplicate;
     struct run_id duplicate_of;
     uint64_t output_bytes;
@@ -205,12 +212,23 @@ struct control_log {
     struct bytes data;
 };
 
+enum control_story_kind {
+    CONTROL_STORY_OTHER,
+    CONTROL_STORY_TAKEOVER, // `node` took `job`, which has had an owner before
+    CONTROL_STORY_STARTED,  // the agent of `node`
+    CONTROL_STORY_LOST,     // `node` takes `about` for dead: it is, or the network is cut between them
+    CONTROL_STORY_LEFT,     // `node` heard that `about` has left
+    CONTROL_STORY_BACK,     // `node` hears `about` again
+};
+
 struct control_story {
     int64_t at_ms;
     uint64_t stamp;
     const char *node;
     const char *what;
     const char *job;
+    enum control_story_kind kind;
+    const char *about; // another node
 };
 
 struct control_why {
@@ -316,7 +334,8 @@ struct control_reply {
     bool complete;
     const char *const *unreachable; // node names
     size_t unreachable_count;
-    union { // by kind
+    int64_t next_ms; // of a window: where its next page is
+    union {          // by kind
         struct control_status status;
         struct control_member member;
         struct bytes record;

@@ -217,7 +217,7 @@ static void become_ready(struct core *core)
     zones_want_version(&core->self);
     triggers_ready(&core->schedule);
     comings_ready(&core->causes);
-    story_add(&core->self, NULL, NULL, "started, generation %llu",
+    story_add(&core->self, NULL, NULL, STORY_STARTED "%llu",
               (unsigned long long)(core->self.generation >> MEMBER_GENERATION_CHANCE_BITS));
     core->fleet.returned_ms = core->self.now_ms;
     fleet_renew(&core->fleet);

@@ -7,7 +7,7 @@
 #include "node/core/intake/learn.h"
 #include "node/core/intake/past.h"
 #include "node/core/job/jobs.h"
-#include "node/core/ledger/history.h"
+#include "node/core/ledger/history_page.h"
 #include "node/core/ledger/row.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/self.h"
@@ -44,6 +44,7 @@ static const struct {
     [CONTROL_QUEUE] = {api_queue, api_queue_done},
     [CONTROL_BACKUP] = {api_backup, api_backup_done},
     [CONTROL_LOOK] = {api_look, api_look_done},
+    [CONTROL_STORY] = {api_story, api_story_done},
 };
 
 void api_request(struct api *api, uint64_t client, const struct control_request *request)
@@ -85,8 +86,12 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
         return;
     if (answer->stage == ANSWER_SEGMENTS)
         answer_logs_row(answer, row);
+    else if (row->kind == EVENT_ROW_STORY && answer->kind == CONTROL_STORY)
+        api_story_row(answer, &row->is.story);
     else if (row->kind == EVENT_ROW_STORY)
         api_why_row(answer, row);
+    else if (answer->page && row_occurrence(row))
+        history_page_row(answer->page, row, source);
     else
         history_row(&answer->gather, row, source);
 }
@@ -150,6 +155,7 @@ void api_tick(struct api *api)
         [ANSWER_DRAINING] = api_drain_more, [ANSWER_REJOINING] = api_rejoin_more,
         [ANSWER_MEETING] = api_leave_met,   [ANSWER_HANDING_OVER] = api_leave_handed_over,
         [ANSWER_LEAVING] = api_leave_more,  [ANSWER_LISTING] = api_list_more,
+        [ANSWER_PAGING] = api_window_more,
     };
     for (size_t i = api->answers->count; i-- > 0;) {
         struct answer *answer = api->answers->items[i];

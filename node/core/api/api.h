@@ -13,7 +13,9 @@ struct answer;
 struct answers;
 struct directory_node;
 struct event_row;
+struct event_story;
 struct fleet;
+struct history;
 struct history_due;
 struct intake;
 struct job;
@@ -118,7 +120,21 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
 void api_reply_parts(struct api *api, const struct answer *answer, const struct history_due *whole);
 // Afterwards each due time that was gathered is told once, with the verdict of the stretch it lay in.
 void api_part_history(const struct api *api, struct answer *answer);
-void api_sort_history(struct api *api, struct answer *answer); // and notes what runs now
+// The same; and what is not of the time from after `after_ms` to `until_ms` goes, as far as it has a due
+// time.
+void api_clip_history(const struct api *api, struct history *gather, int64_t after_ms, int64_t until_ms);
+void api_sort_history(struct api *api, const struct answer *answer,
+                      struct history *gather); // and notes what runs now
+// The rows of a due time that was gathered and sorted. False: it is not what the client wants.
+bool api_reply_if_asked(struct api *api, const struct answer *answer, const struct history_due *due);
+
+// api_window.c: runs and story lines of a window of time, page by page.
+void api_window(struct api *api, struct answer *answer, const struct control_request *request);
+void api_window_done(struct api *api, struct answer *answer);
+void api_window_more(struct api *api, struct answer *answer);
+void api_story(struct api *api, uint64_t client, const struct control_request *request);
+void api_story_row(struct answer *answer, const struct event_story *story);
+void api_story_done(struct api *api, struct answer *answer);
 
 // api_logs.c
 void api_logs(struct api *api, uint64_t client, const struct control_request *request);

@@ -123,7 +123,7 @@ void api_logs_done(struct api *api, struct answer *answer)
         page_done(api, answer);
         return;
     }
-    api_sort_history(api, answer);
+    api_sort_history(api, answer, &answer->gather);
     const struct chosen chosen = answer->run_prefix[0] ? find_prefix(answer) : choose(api, answer);
     const struct history_run *run = chosen.run;
     if (run && chosen.due->part_count) {

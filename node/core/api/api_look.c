@@ -49,9 +49,11 @@ bool api_look_told(struct api *api, uint64_t query, const struct message_latest 
     const struct answer *answer = answer_find(api->answers, query);
     if (!answer || answer->kind != CONTROL_LOOK)
         return false;
-    struct control_reply reply = {
-        .kind = CONTROL_REPLY_STORY,
-        .is.story = {.node = fleet_node_name(api->fleet, from), .what = found->trouble, .job = answer->job}};
+    struct control_reply reply = {.kind = CONTROL_REPLY_STORY,
+                                  .is.story = {.node = fleet_node_name(api->fleet, from),
+                                               .what = found->trouble,
+                                               .job = answer->job,
+                                               .about = ""}};
     if (found->trouble[0] && !found->job[0]) // with a name it is an older build that tells how the job went
         answer_reply(api->answers, answer->client, &reply);
     return true;

@@ -172,6 +172,7 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
                               .node = "",
                               .reason = due->reason ? due->reason : "",
                               .exit_code = -1,
+                              .duplicate_count = due->part_count ? 0 : (uint32_t)history_duplicate_count(due),
                               .copies = history_copy_count(due)};
     if (!run) {
         row.owner = fleet_node_name(api->fleet, &due->judge);
@@ -276,6 +277,10 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
     struct answer *answer = answer_new(api->answers, client, request);
     if (!answer->limit)
         answer->limit = ANSWER_RUNS_LIMIT_DEFAULT;
+    if (request->until_ms && !request->run[0]) {
+        api_window(api, answer, request);
+        return;
+    }
     struct effect_query query = {.kind = request->run[0] ? EFFECT_QUERY_RUN : EFFECT_QUERY_RUNS,
                                  .job = answer->job,
                                  .since_ms = request->since_ms,
@@ -291,11 +296,17 @@ void api_part_history(const struct api *api, struct answer *answer)
     history_part(&answer->gather, find_trigger, api);
 }
 
-void api_sort_history(struct api *api, struct answer *answer)
+void api_clip_history(const struct api *api, struct history *gather, int64_t after_ms, int64_t until_ms)
 {
-    for (size_t i = 0; i < answer->gather.count; i++)
-        add_live(api, answer, &answer->gather.items[i]);
-    history_sort(&answer->gather);
+    history_part(gather, find_trigger, api);
+    history_clip(gather, find_trigger, api, after_ms, until_ms);
+}
+
+void api_sort_history(struct api *api, const struct answer *answer, struct history *gather)
+{
+    for (size_t i = 0; i < gather->count; i++)
+        add_live(api, answer, &gather->items[i]);
+    history_sort(gather);
 }
 
 // No command runs for a whole, so it never runs twice; its parts may.
@@ -312,26 +323,33 @@ static bool is_asked_for(struct api *api, const struct answer *answer, const str
     return status != LEDGER_OK && status != LEDGER_OPEN;
 }
 
+bool api_reply_if_asked(struct api *api, const struct answer *answer, const struct history_due *due)
+{
+    if (!is_asked_for(api, answer, due))
+        return false;
+    if (answer->duplicates) {
+        reply_duplicates(api, answer, due);
+    } else {
+        reply_due(api, answer, due);
+        api_reply_parts(api, answer, due);
+    }
+    return true;
+}
+
 void api_runs_done(struct api *api, struct answer *answer)
 {
+    if (answer->page) {
+        api_window_done(api, answer);
+        return;
+    }
     api_part_history(api, answer);
-    api_sort_history(api, answer);
+    api_sort_history(api, answer, &answer->gather);
     if (!answer->run_prefix[0])
         history_join(&answer->gather, find_trigger, api);
     history_sort(&answer->gather);
     size_t shown = 0;
-    for (size_t i = 0; i < answer->gather.count && shown < answer->limit; i++) {
-        const struct history_due *due = &answer->gather.items[i];
-        if (!is_asked_for(api, answer, due))
-            continue;
-        shown++;
-        if (answer->duplicates) {
-            reply_duplicates(api, answer, due);
-        } else {
-            reply_due(api, answer, due);
-            api_reply_parts(api, answer, due);
-        }
-    }
+    for (size_t i = 0; i < answer->gather.count && shown < answer->limit; i++)
+        shown += api_reply_if_asked(api, answer, &answer->gather.items[i]);
     answer_finish(api->answers, answer, 0);
 }
 

@@ -10,6 +10,7 @@
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
+#include "node/core/job/story.h"
 #include "node/core/ledger/history.h"
 #include "node/core/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
@@ -41,7 +42,7 @@ void api_why_row(struct answer *answer, const struct event_row *row)
 {
     const struct event_story *story = &row->is.story;
     if (!hash_is_zero(&story->occurrence) && !hash_equal(&story->occurrence, &answer->cause))
-        return; // about another due time
+        return; // about another due time, or another node
     const struct answer_line shape = {.at_ms = stamp_wall_ms(story->stamp),
                                       .stamp = story->stamp,
                                       .node = story->node,
@@ -350,7 +351,9 @@ static void reply_lines(struct api *api, struct answer *answer, const struct his
                                                    .stamp = line->stamp,
                                                    .node = fleet_node_name(api->fleet, &line->node),
                                                    .what = line->what,
-                                                   .job = answer->job}};
+                                                   .job = answer->job,
+                                                   .kind = story_kind(line->what),
+                                                   .about = ""}};
         answer_reply(api->answers, answer->client, &reply);
     }
 }
@@ -395,7 +398,7 @@ static int64_t newest_ms(const struct api *api, const struct answer *answer, con
 void api_why_done(struct api *api, struct answer *answer)
 {
     api_part_history(api, answer);
-    api_sort_history(api, answer);
+    api_sort_history(api, answer, &answer->gather);
     const struct history_due *due = choose(api, answer);
     if (answer->stage == ANSWER_GATHERING) {
         if (!answer->at_ms) {

@@ -6,6 +6,7 @@
 #include "gossip/members.h"
 #include "node/core/cause/causes.h"
 #include "node/core/cause/member_change.h"
+#include "node/core/job/story.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
@@ -58,10 +59,17 @@ static void note(struct causes *causes, enum definition_member_change kind, cons
     causes_look_at(causes, causes->self->now_ms);
 }
 
+static void tell(struct causes *causes, enum control_story_kind kind, const struct comings_node *node)
+{
+    story_add_sight(causes->self, kind, &node->id, fleet_node_name(causes->fleet, &node->id));
+}
+
 static void come(struct causes *causes, struct comings_node *node, const struct members_node *member)
 {
     bool is_back = node->generation && member->generation == node->generation;
     bool is_told = node->state == COMINGS_OUT;
+    if (is_told && node->generation)
+        tell(causes, CONTROL_STORY_BACK, node);
     node->state = COMINGS_IN;
     node->generation = member->generation;
     node->incarnation = is_back ? node->incarnation : 0;
@@ -72,6 +80,8 @@ static void come(struct causes *causes, struct comings_node *node, const struct 
 static void go(struct causes *causes, struct comings_node *node, const struct members_node *member)
 {
     bool is_told = node->state == COMINGS_IN;
+    if (is_told)
+        tell(causes, member->state == MEMBERS_LEFT ? CONTROL_STORY_LEFT : CONTROL_STORY_LOST, node);
     node->state = COMINGS_OUT;
     node->generation = member->generation;
     node->incarnation = member->incarnation;

@@ -1,6 +1,7 @@
 #include "node/core/client/answer.h"
 
 #include "node/core/event.h"
+#include "node/core/ledger/history_page.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "proto/sorted.h"
@@ -12,8 +13,11 @@
 static void answer_free(struct answer *answer)
 {
     history_deinit(&answer->gather);
-    for (size_t i = 0; i < answer->line_count; i++)
+    history_page_free(answer->page);
+    for (size_t i = 0; i < answer->line_count; i++) {
         free(answer->lines[i].what);
+        free(answer->lines[i].job);
+    }
     free(answer->lines);
     for (size_t i = 0; i < answer->put_count; i++)
         free((char *)(uintptr_t)answer->puts[i].text);
@@ -156,12 +160,15 @@ static void finish(struct answers *answers, struct answer *answer, uint32_t exit
     size_t count = MIN_OF(answer->unreachable_count, COUNT_OF(names));
     for (size_t i = 0; i < count; i++)
         names[i] = answer->unreachable[i];
-    struct control_reply reply = {.kind = CONTROL_REPLY_END,
-                                  .last = true,
-                                  .exit_status = exit_status,
-                                  .complete = count == 0,
-                                  .unreachable = names,
-                                  .unreachable_count = count};
+    struct control_reply reply = {
+        .kind = CONTROL_REPLY_END,
+        .last = true,
+        .exit_status = exit_status,
+        .text = answer->is_cut ? "more happened in one millisecond than can be told; ask job by job" : "",
+        .next_ms = answer->next_ms,
+        .complete = count == 0 && !answer->is_cut,
+        .unreachable = names,
+        .unreachable_count = count};
     answer_reply(answers, answer->client, &reply);
     answer_end(answers, answer);
 }

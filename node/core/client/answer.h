@@ -15,6 +15,7 @@
 #include "proto/name.h"
 
 struct event_row;
+struct history_page;
 struct self;
 
 enum answer_stage {
@@ -25,6 +26,7 @@ enum answer_stage {
     ANSWER_WAITING,      // for the run an order asked for; asked again now and then
     ANSWER_POLLING,      // a log is followed whose run lives on another node; asked again each second
     ANSWER_LISTING,      // jobs are told, some in each step
+    ANSWER_PAGING,       // a page of runs is sorted and told, some in each step
     ANSWER_STORING,      // for records to be durable
     ANSWER_DRAINING,     // until nothing is owned and nothing runs here
     ANSWER_REJOINING,    // until somebody answers where a person said
@@ -72,6 +74,9 @@ struct answer {
     struct answer_segment *segments; // owned: of this page, from all sources
     size_t segment_count, segment_capacity;
     struct history gather;
+    struct history_page *page; // owned: of a window, in the place of `gather`; its floor is at_ms
+    int64_t next_ms;           // where the next page is; 0: there is none
+    bool is_cut;               // one millisecond held more than a page can
     struct answer_line *lines; // owned: story lines of `why`
     size_t line_count, line_capacity;
     uint64_t ticket;          // STORING: the last write it waits for
@@ -97,8 +102,10 @@ struct answer_line {
     int64_t at_ms;
     uint64_t stamp;
     struct node_id node;
-    bool is_node_wide; // about the node, not the job
-    char *what;        // owned
+    bool is_node_wide;    // about the node, not the job
+    char *what;           // owned
+    char *job;            // owned; NULL: that of the answer
+    struct node_id about; // zero: no other node
 };
 
 enum {

@@ -73,6 +73,10 @@ typedef const struct due *history_find_trigger(const void *context, const struct
 // each due time is told once. Single ones take the verdict of the stretch they lay in; the stretch is
 // parted around them.
 void history_part(struct history *gather, history_find_trigger *find_trigger, const void *context);
+// Keeps the due times in (after_ms, until_ms] of what was parted, and what has no due time. A stretch whose
+// due times nobody can tell any more stays whole, if its last is among them.
+void history_clip(struct history *gather, history_find_trigger *find_trigger, const void *context,
+                  int64_t after_ms, int64_t until_ms);
 // Makes one stretch of neighbours that did not run for the same reason. They are told without the claims
 // they had.
 void history_join(struct history *gather, history_find_trigger *find_trigger, const void *context);

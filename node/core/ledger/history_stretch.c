@@ -210,6 +210,39 @@ void history_part(struct history *gather, history_find_trigger *find_trigger, co
     remove_parted(gather);
 }
 
+static void drop_runs(struct history_due *due)
+{
+    for (size_t i = 0; i < due->run_count; i++)
+        free(due->runs[i].reason);
+    free(due->runs);
+    due->runs = NULL;
+    due->run_count = due->run_capacity = 0;
+}
+
+// How many due times are left of it.
+static uint64_t clip(struct history_due *due, const struct due *trigger, int64_t after_ms, int64_t until_ms)
+{
+    struct series series;
+    if (!due->key.due_ms || (due->key.due_ms > after_ms && due->last_due_ms <= until_ms))
+        return due->count;
+    if (due->count == 1 || !find_series(due, trigger, &series))
+        return due->last_due_ms > after_ms && due->last_due_ms <= until_ms ? due->count : 0;
+    return find_between(&series, MAX_OF(after_ms, due->key.due_ms - 1), MIN_OF(until_ms, due->last_due_ms),
+                        &due->key.due_ms, &due->last_due_ms);
+}
+
+void history_clip(struct history *gather, history_find_trigger *find_trigger, const void *context,
+                  int64_t after_ms, int64_t until_ms)
+{
+    for (size_t i = 0; i < gather->count; i++) {
+        struct history_due *due = &gather->items[i];
+        due->count = clip(due, due->count > 1 ? find_trigger(context, due) : NULL, after_ms, until_ms);
+        if (!due->count)
+            drop_runs(due);
+    }
+    remove_parted(gather);
+}
+
 // --- joining ---
 
 static int by_series(const void *a, const void *b)
@@ -248,15 +281,6 @@ static bool adjoin(const struct history_due *a, const struct history_due *b, con
         return is_next(trigger, last_ms - 1, last_ms) && is_next(trigger, last_ms, b->key.due_ms);
     int64_t step = step_ms(a) ? step_ms(a) : step_ms(b);
     return step > 0 && b->key.due_ms - last_ms == step;
-}
-
-static void drop_runs(struct history_due *due)
-{
-    for (size_t i = 0; i < due->run_count; i++)
-        free(due->runs[i].reason);
-    free(due->runs);
-    due->runs = NULL;
-    due->run_count = due->run_capacity = 0;
 }
 
 static void add(struct history_due *stretch, struct history_due *due)

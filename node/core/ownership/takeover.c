@@ -193,7 +193,7 @@ static void tell(struct takeovers *takeovers, const struct job *job)
 {
     static const char *const why[] = {"", ": a node came back", ": more was told of it"};
     if (job->asked_count)
-        story_add(takeovers->self, job, NULL, "took the job %s, epoch %llu, having asked %zu node%s%s",
+        story_add(takeovers->self, job, NULL, STORY_TOOK "%s, epoch %llu, having asked %zu node%s%s",
                   job->anew ? "anew" : "over", (unsigned long long)job->tenure.epoch.number, job->asked_count,
                   job->asked_count == 1 ? "" : "s", why[job->anew]);
 }

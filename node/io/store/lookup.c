@@ -244,16 +244,21 @@ static int walk_items(struct reading *reading, struct walk *walk, sqlite3_stmt *
 #define OVERLAPPING  "last >= ?2 AND first <= ?3"
 #define NEWEST_FIRST " ORDER BY last DESC, first"
 
+// The index goes by the last due time. Who asks about last week is not to walk through all that came since.
+#define ENDS_NEAR OVERLAPPING " AND last <= MIN(?3, 1 << 62) + " SERIES_LONG_MS
+#define ENDS_FAR                                                                                             \
+    OVERLAPPING " AND last - first > " SERIES_LONG_MS " AND last > MIN(?3, 1 << 62) + " SERIES_LONG_MS
+#define NEWEST_OF(which)                                                                                     \
+    "SELECT" SERIES_COLUMNS ", ledger, position FROM item WHERE " which ENDS_NEAR                            \
+    " UNION ALL SELECT" SERIES_COLUMNS                                                                       \
+    ", ledger, position FROM item INDEXED BY item_long WHERE " which ENDS_FAR NEWEST_FIRST
+
 static const char *newest_statement(const struct effect_query *query)
 {
     static const char failed[] =
         "SELECT" SERIES_COLUMNS
         "FROM item WHERE status BETWEEN 1 AND 8 AND (?1 = '' OR job = ?1) AND " OVERLAPPING NEWEST_FIRST;
-    static const char of_job[] =
-        "SELECT" SERIES_COLUMNS ", ledger, position FROM item WHERE job = ?1 AND " OVERLAPPING NEWEST_FIRST;
-    static const char of_all[] =
-        "SELECT" SERIES_COLUMNS ", ledger, position FROM item WHERE " OVERLAPPING NEWEST_FIRST;
-    return query->failed ? failed : query->job[0] ? of_job : of_all;
+    return query->failed ? failed : query->job[0] ? NEWEST_OF("job = ?1 AND ") : NEWEST_OF("");
 }
 
 static int answer_runs(struct reading *reading, const struct effect_query *query, bool *ret_more)

@@ -1,0 +1,156 @@
+// A window of time, page by page: its runs from the newest back, its story from the oldest on.
+#include "node/core/api/api.h"
+
+#include "crdt/stamp.h"
+#include "node/core/client/answer.h"
+#include "node/core/effect.h"
+#include "node/core/event.h"
+#include "node/core/intake/ask.h"
+#include "node/core/job/story.h"
+#include "node/core/ledger/history_page.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/self/self.h"
+#include "proto/sorted.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    WINDOW_RECORD_COUNT_MAX = 200,  // that each disk is asked for
+    WINDOW_CROWD_COUNT_MAX = 10000, // where more than that are of one millisecond: all that a disk tells
+    WINDOW_CROWD_GROWTH = 8,
+    WINDOW_STEP_COUNT = 128, // due times that are sorted, or told, in one step
+    WINDOW_LINE_COUNT_MAX = 500,
+};
+
+static void ask_page(struct api *api, struct answer *answer, struct history_page *page)
+{
+    struct effect_query query = {.kind = EFFECT_QUERY_RUNS,
+                                 .job = answer->job,
+                                 .since_ms = page->since_ms,
+                                 .until_ms = page->until_ms,
+                                 .limit = page->limit,
+                                 .failed = answer->failed};
+    history_page_free(answer->page);
+    answer->page = page;
+    ask_fleet(api->intake, answer, &query);
+}
+
+void api_window(struct api *api, struct answer *answer, const struct control_request *request)
+{
+    int64_t until_ms = MIN_OF(request->until_ms, api->self->wall_ms);
+    uint32_t limit = MIN_OF(answer->limit, (uint32_t)WINDOW_RECORD_COUNT_MAX);
+    ask_page(api, answer, history_page_new(request->since_ms, until_ms, limit + 1));
+}
+
+void api_window_done(struct api *api, struct answer *answer)
+{
+    const struct history_page *page = answer->page;
+    if (history_page_is_crowded(page) && page->limit < WINDOW_CROWD_COUNT_MAX) {
+        uint32_t limit = MIN_OF(page->limit * WINDOW_CROWD_GROWTH, (uint32_t)WINDOW_CROWD_COUNT_MAX);
+        ask_page(api, answer, history_page_new(page->since_ms, page->until_ms, limit));
+        return;
+    }
+    // Of a crowd that no disk can tell whole there is this much, and the next page goes on behind it.
+    answer->is_cut = history_page_is_crowded(page);
+    answer->at_ms = history_page_floor_ms(page) - answer->is_cut;
+    answer->next_ms = answer->at_ms >= page->since_ms ? answer->at_ms : 0;
+    answer->stage = ANSWER_PAGING;
+    api_window_more(api, answer);
+}
+
+static size_t sort_pile(struct api *api, struct answer *answer)
+{
+    struct history *pile = &answer->page->piles[answer->page->sorted_count++].gather;
+    size_t count = pile->count;
+    api_clip_history(api, pile, answer->at_ms, answer->page->until_ms);
+    api_sort_history(api, answer, pile);
+    return count;
+}
+
+void api_window_more(struct api *api, struct answer *answer)
+{
+    size_t count = 0;
+    while (count < WINDOW_STEP_COUNT && answer->page->sorted_count < HISTORY_PAGE_PILE_COUNT)
+        count += sort_pile(api, answer);
+    for (; count < WINDOW_STEP_COUNT; count++) {
+        const struct history_due *due = history_page_take(answer->page);
+        if (!due) {
+            answer_finish(api->answers, answer, 0);
+            return;
+        }
+        if (history_time_ms(due) <= answer->page->until_ms &&
+            MAX_OF(history_time_ms(due), due->last_due_ms) > answer->at_ms)
+            (void)api_reply_if_asked(api, answer, due);
+    }
+    answer->poll_ms = api->self->now_ms + 1;
+}
+
+// --- the story ---
+
+void api_story(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct answer *answer = answer_new(api->answers, client, request);
+    uint32_t limit = answer->limit ? answer->limit : WINDOW_LINE_COUNT_MAX;
+    answer->limit = MIN_OF(limit, (uint32_t)WINDOW_LINE_COUNT_MAX);
+    struct effect_query query = {.kind = EFFECT_QUERY_STORY,
+                                 .job = answer->job,
+                                 .since_ms = request->since_ms,
+                                 .until_ms = request->until_ms,
+                                 .limit = answer->limit + 1};
+    ask_fleet(api->intake, answer, &query);
+}
+
+static int by_stamp(const void *element, const void *key)
+{
+    uint64_t stamp = ((const struct answer_line *)element)->stamp, other = *(const uint64_t *)key;
+    return (stamp > other) - (stamp < other);
+}
+
+// The oldest are kept, and one more: where the next page begins.
+void api_story_row(struct answer *answer, const struct event_story *story)
+{
+    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    size_t at;
+    (void)sorted_find(SORTED(answer->lines, answer->line_count, by_stamp), &story->stamp, &at);
+    if (at > answer->limit || (story->job[0] && !name_split_job(story->job, namespace_name, name)))
+        return;
+    if (answer->line_count > answer->limit) {
+        free(answer->lines[--answer->line_count].what);
+        free(answer->lines[answer->line_count].job);
+    }
+    *SORTED_INSERT(answer->lines, answer->line_count, answer->line_capacity, at) =
+        (struct answer_line){.at_ms = stamp_wall_ms(story->stamp),
+                             .stamp = story->stamp,
+                             .node = story->node,
+                             .about = story_about(story),
+                             .job = base_copy_text(story->job),
+                             .what = base_copy_text(story->what)};
+}
+
+static void reply_line(struct api *api, const struct answer *answer, const struct answer_line *line)
+{
+    const char *about = node_id_is_zero(&line->about) ? "" : fleet_node_name(api->fleet, &line->about);
+    struct control_reply reply = {.kind = CONTROL_REPLY_STORY,
+                                  .is.story = {.at_ms = line->at_ms,
+                                               .stamp = line->stamp,
+                                               .node = fleet_node_name(api->fleet, &line->node),
+                                               .what = line->what,
+                                               .job = line->job,
+                                               .kind = story_kind(line->what),
+                                               .about = about}};
+    answer_reply(api->answers, answer->client, &reply);
+}
+
+void api_story_done(struct api *api, struct answer *answer)
+{
+    if (answer->line_count > answer->limit) {
+        int64_t last_ms = answer->lines[answer->limit].at_ms;
+        answer->is_cut = answer->lines[0].at_ms == last_ms;
+        answer->next_ms = last_ms + answer->is_cut;
+    }
+    for (size_t i = 0; i < MIN_OF(answer->line_count, (size_t)answer->limit); i++)
+        if (!answer->next_ms || answer->lines[i].at_ms < answer->next_ms)
+            reply_line(api, answer, &answer->lines[i]);
+    answer_finish(api->answers, answer, 0);
+}
