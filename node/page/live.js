@@ -7,12 +7,13 @@ import { ask, queryOf, stream } from "./api.js";
 const RETRY_MS_MIN = 500, RETRY_MS_MAX = 5000;
 const SILENCE_MS_MAX = 45000; // the node sends heartbeats
 const GAP_MS_MIN = 250; // between two askings of one question, in the long run
+const GAP_MS_PER_NODE = 15; // many questions are passed on to every node
 const BURST_COUNT = 4; // so many need not keep that gap: a run is claimed, starts and ends in a moment
 const REST_FACTOR = 10; // a question keeps the node busy for a tenth of the time at most
 
 const listeners = new Set();
 let lostMs = 0; // since when there is no stream; 0: there is one, or the first is being opened
-let aheadMs = 0;
+let aheadMs = 0, gapMs = GAP_MS_MIN;
 
 // listener(name, data) hears each event, and "open" and "lost" of the stream: what happened between is not told.
 export function listen(listener) {
@@ -25,8 +26,10 @@ const tell = (name, data) => listeners.forEach((listener) => listener(name, data
 // The time by the node's clock, which the reader's need not share.
 export const nowMs = () => Date.now() + aheadMs;
 
-export function setNodeTime(wallMs) {
-    aheadMs = Math.abs(wallMs - Date.now()) > 2000 ? wallMs - Date.now() : 0;
+// Takes a status that has just come.
+export function setNode({ wall_ms: wallMs, members_alive: nodeCount }) {
+    aheadMs = Math.abs(wallMs - Date.now()) > 3000 ? wallMs - Date.now() : 0;
+    gapMs = Math.max(GAP_MS_MIN, GAP_MS_PER_NODE * nodeCount);
 }
 
 // Follows the events until the function that is returned is called.
@@ -91,7 +94,7 @@ function paced(load, everyMs, signal) {
         isWished = false;
         await load();
         const endedMs = performance.now();
-        freeMs = Math.max(freeMs, begunMs) + Math.max(GAP_MS_MIN, Math.min(REST_FACTOR * (endedMs - begunMs), everyMs));
+        freeMs = Math.max(freeMs, begunMs) + Math.max(gapMs, Math.min(REST_FACTOR * (endedMs - begunMs), everyMs));
         isBusy = false;
         if (isWished) wish();
         else timer = setTimeout(wish, everyMs);

@@ -4,25 +4,27 @@
 //
 // A view is a component that gets { route, status }; status is what useAsk gives for /v1/status.
 import "./page.css";
+import "./views.css";
 import { render } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { getToken, partsOf, setToken, watchToken } from "./api.js";
-import { connect, kinds, nowMs, setNodeTime, useAsk, useLostMs } from "./live.js";
-import { Caveat, Sentence, State } from "./parts.jsx";
+import { Edit } from "./edit.jsx";
+import { Jobs } from "./jobs.jsx";
+import { connect, nowMs, setNode, useAsk, useLostMs } from "./live.js";
+import { Nodes } from "./nodes.jsx";
+import { Now } from "./now.jsx";
+import { State } from "./parts.jsx";
 import { linkTo, useRoute } from "./route.js";
+import { Settle } from "./settle.jsx";
 import { shortJob, time } from "./words.js";
-
-const Now = ({ status }) => (
-    <>
-        <h1>Now</h1>
-        <Caveat of={status} />
-        {partsOf(status.answer, "status")[0]?.problems.map((text) => <p class="note bad"><Sentence text={text} /></p>)}
-    </>
-);
 
 // Those with a title are in the bar, in this order.
 const VIEWS = {
     now: { title: "Now", View: Now },
+    jobs: { title: "Jobs", View: Jobs },
+    nodes: { title: "Nodes", View: Nodes },
+    settle: { title: "To settle", View: Settle },
+    edit: { View: Edit },
 };
 
 const Nowhere = () => <><h1>There is no such page</h1><p><a href="#/">See what is going on now</a></p></>;
@@ -69,13 +71,15 @@ function Guarded({ children }) {
     return error ? <p class="note bad" role="alert">This view cannot be shown: {error.message}</p> : children;
 }
 
+const changesStatus = (name, data) => (name === "run" ? data.status !== "open" : name === "member" || name === "job");
+
 function Shell({ route }) {
-    const status = useAsk("/v1/status", {}, { on: kinds("run", "member", "job"), everyMs: 5000 });
+    const status = useAsk("/v1/status", {}, { on: changesStatus, everyMs: 5000 });
     const [node] = partsOf(status.answer, "status");
     const { title = route.view, View = Nowhere } = Object.hasOwn(VIEWS, route.view) ? VIEWS[route.view] : {};
     const lostMs = useLostMs(), main = useRef(), place = `${route.view}/${route.subject}`;
     useLayoutEffect(connect, []);
-    useLayoutEffect(() => node && setNodeTime(node.wall_ms), [node]);
+    useLayoutEffect(() => node && setNode(node), [node]);
     useEffect(() => {
         const needs = node?.problems.length ? `(${node.problems.length}) ` : "";
         document.title = `${needs}${shortJob(route.subject) || title} · ${node?.fleet_name ?? "katydid"}`;
@@ -105,5 +109,12 @@ function Page() {
     useLayoutEffect(() => watchToken((refused) => setGate({ wasRefused: refused })), []);
     return getToken() ? <Shell key={getToken()} route={route} /> : <TokenForm wasRefused={wasRefused} />;
 }
+
+addEventListener("keydown", (event) => {
+    const search = document.querySelector("[type=search]");
+    if (event.key !== "/" || !search || event.target.matches("input, textarea, select")) return;
+    event.preventDefault();
+    search.focus();
+});
 
 render(<Page />, document.body);

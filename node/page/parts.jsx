@@ -24,7 +24,7 @@ export function Caveat({ of: { answer, error } }) {
     if (error && (error.status || !answer)) return <p class="note bad" role="alert"><Sentence text={error.message} /></p>;
     if (!answer) return <p class="quiet waiting">asking…</p>;
     const silent = answer.end?.unreachable ?? [];
-    return silent.length ? <p class="note warn">In part: no answer from {some(silent, 5)}.</p> : null;
+    return silent.length ? <p class="quiet"><State word="In part:" tone="warn" /> no answer from {some(silent, 5)}.</p> : null;
 }
 
 export const Section = ({ title, aside, children, ...rest }) => (
@@ -49,4 +49,10 @@ export const Table = ({ columns, rows, keyOf }) => rows.length > 0 && (
 // facts: [name, value]; those without a value are left out.
 export const Facts = ({ facts }) => (
     <dl>{facts.filter(([, value]) => value).map(([name, value]) => <><dt>{name}</dt><dd>{value}</dd></>)}</dl>
+);
+
+// The key / leads to it.
+export const Search = ({ label, value, onChange }) => (
+    <input type="search" aria-label={label} placeholder={`${label}  /`} aria-keyshortcuts="/" maxLength={100} spellcheck={false}
+        autocapitalize="off" value={value} onInput={({ target }) => onChange(target.value)} />
 );

@@ -23,7 +23,9 @@ export function duration(ms, parts = 2) {
 export function relative(atMs, nowMs) {
     const apartMs = Math.abs(atMs - nowMs);
     if (apartMs < 1000) return "now";
-    return atMs > nowMs ? `in ${duration(apartMs, 1)}` : `${duration(apartMs, 1)} ago`;
+    const [unit, size] = UNITS.find(([, one]) => apartMs >= 2 * one) ?? UNITS[3];
+    const span = `${Math.round(apartMs / size)}${unit}`;
+    return atMs > nowMs ? `in ${span}` : `${span} ago`;
 }
 
 export function clock(atMs, hasSeconds = true) {
@@ -61,3 +63,4 @@ export const SIGNS = { good: "✓", bad: "✕", warn: "!", busy: "▸", quiet: "
 export const toneOf = (word) => Object.keys(TONES).find((tone) => TONES[tone].includes(word)) ?? "quiet";
 
 export const outcomeOf = (run) => (run.status !== "open" ? run.status : run.started_ms ? "running" : "waiting");
+export const isWrong = (outcome) => ["bad", "warn"].includes(toneOf(outcome));

@@ -5,6 +5,8 @@
 #include "node/io/http/assets.h"
 #include "node/io/http/openapi.h"
 
+#define NO_KEY "an agent holds no key of a person; `katydid web` opens a page that signs with yours"
+
 static bool is_for_person(const struct http_request *request)
 {
     return strncmp(request->path, SITE_PERSON_PATH, strlen(SITE_PERSON_PATH)) == 0;
@@ -29,6 +31,16 @@ static void serve_openapi(struct http_client *client)
     buffer_deinit(&text);
 }
 
+// To the question who signs here, "nobody" is an answer and no error.
+static void serve_nobody(struct http_client *client, const struct http_request *request)
+{
+    if (strcmp(request->path, SITE_PERSON_PATH "me") == 0)
+        http_respond(client, &(struct http_head){200, "application/json", NULL},
+                     bytes_of_text("{\"is_agent\":true,\"problem\":\"" NO_KEY "\"}\n"));
+    else
+        http_refuse(client, 404, NO_KEY);
+}
+
 static void serve(struct http *http, struct http_client *client, const struct http_request *request)
 {
     struct site *site = CONTAINER_OF(http, struct site, http);
@@ -38,8 +50,7 @@ static void serve(struct http *http, struct http_client *client, const struct ht
     if (is_for_person(request) && site->serve_person)
         site->serve_person(site, client, request);
     else if (is_for_person(request))
-        http_refuse(client, 404,
-                    "an agent holds no key of a person; `katydid web` opens a page that signs with yours");
+        serve_nobody(client, request);
     else if (strcmp(request->method, method) != 0)
         http_refuse(client, 405, "that is asked with %s", method);
     else if (route && route_read(route, client, request, &call))

@@ -1,0 +1,114 @@
+// job.jsx - one job: how it stands, what can be done with it, whose it is and would be, and its runs.
+import { useState } from "preact/hooks";
+import { partsOf } from "./api.js";
+import { kinds, nowMs, useAsk } from "./live.js";
+import { Caveat, Facts, NodeLink, Relative, Section, Sentence, State } from "./parts.jsx";
+import { Outcome, ReadOnly, usePerson, useSigning } from "./person.jsx";
+import { linkTo } from "./route.js";
+import { RUN_FIELDS, RunTable, Strip, runsOf } from "./rows.jsx";
+import { shortJob, time, wholeJob } from "./words.js";
+
+const RUN_COUNT = 25;
+const FIELDS = "job,version,when,where,owner,keepers,paused,running,next_times,last_due_ms,last_status,problem,needs_person,conflict_count";
+
+export function JobState({ job }) {
+    if (job.running) return <State word="running" />;
+    if (!job.last_due_ms || job.last_status === "open") return <span class="quiet">not yet</span>;
+    return <><State word={job.last_status} /> <span class="quiet"><Relative atMs={Math.min(job.last_due_ms, nowMs())} /></span></>;
+}
+
+function Actions({ job }) {
+    const person = usePerson(), signing = useSigning(), name = shortJob(job.job);
+    const act = (action, done) => () => signing.sign(action, { job: job.job }, done);
+    if (!person?.canSign) return <ReadOnly person={person} command={`katydid edit ${name}`} />;
+    return (
+        <>
+            <div class="tools">
+                <button onClick={act("run", `${name} was told to run.`)}>Run now</button>
+                <button onClick={job.paused ? act("resume", `${name} goes on.`) : act("pause", `${name} is paused.`)}>
+                    {job.paused ? "Resume" : "Pause"}
+                </button>
+                <a class="button" href={linkTo("edit", name)}>Edit</a>
+            </div>
+            <Outcome of={signing} />
+        </>
+    );
+}
+
+// Who would own it without a node: at first without its owner.
+function Heir({ job }) {
+    const [chosen, setChosen] = useState(""), dead = chosen || job.owner;
+    const members = partsOf(useAsk("/v1/members", { fields: "name,state" }, { on: kinds("member") }).answer, "member");
+    const asked = useAsk("/v1/owner", { job: job.job, names: dead }, { on: kinds("member", "job") });
+    const [heir] = partsOf(asked.answer, "owner");
+    const names = new Set([dead, ...members.filter(({ state }) => state === "alive").map(({ name }) => name)]);
+    if (heir?.is_each) return "each of its nodes runs it for itself; nobody stands in";
+    return (
+        <span class="heir">
+            <select aria-label="The node that dies" value={dead} onChange={({ target }) => setChosen(target.value)}>
+                {[...names].sort().map((name) => <option key={name}>{name}</option>)}
+            </select>{" "}
+            <output>
+                {asked.error?.message}
+                {heir && !heir.owner && <State word="nobody could run it" tone="warn" />}
+                {heir?.owner && <><NodeLink name={heir.owner} /> would {heir.owner === job.owner ? "keep it" : "take it over"}</>}
+            </output>
+        </span>
+    );
+}
+
+function Definition({ job }) {
+    const asked = useAsk("/person/job", { job: job.job }, { on: (name, data) => name === "job" && data.job === job.job, everyMs: 60000 });
+    return (
+        <Section title="Definition" aside={asked.answer && `version ${job.version}, signed by ${asked.answer.by}`}>
+            {asked.answer && <pre>{asked.answer.text}</pre>}
+            <Caveat of={asked} />
+        </Section>
+    );
+}
+
+const nextTimes = ({ next_times }) =>
+    next_times.length > 0 && next_times.map((atMs) => <div>{time(atMs, nowMs())} <span class="quiet"><Relative atMs={atMs} /></span></div>);
+
+export function Job({ name }) {
+    const whole = wholeJob(name), person = usePerson();
+    const pace = { on: (kind, data) => kind === "member" || data?.job === whole, everyMs: 5000 };
+    const asked = useAsk("/v1/job", { job: whole, fields: FIELDS }, pace);
+    const history = useAsk("/v1/runs", { job: whole, limit: RUN_COUNT, fields: RUN_FIELDS }, pace);
+    const job = partsOf(asked.answer, "job").find(({ when }) => when), runs = runsOf(history.answer);
+    return (
+        <>
+            <h1>{shortJob(whole)} {job?.paused && <small class="state warn">paused</small>}</h1>
+            {job ? <Actions job={job} /> : <Caveat of={asked.answer ? { error: new Error(asked.answer.end.text) } : asked} />}
+            {job?.problem && <p class={`note ${job.needs_person ? "bad" : ""}`}><Sentence text={job.problem} /></p>}
+            {job?.conflict_count > 0 && (
+                <p class="note warn">It was changed in two places at once. <a href={linkTo("edit", shortJob(whole))}>Settle it</a></p>
+            )}
+            <div class="columns">
+                {job && (
+                    <div>
+                        <Section title="Schedule">
+                            <Facts facts={[
+                                ["When", job.when],
+                                ["Where", job.where],
+                                ["Last", <JobState job={job} />],
+                                [job.paused ? "Next, if resumed" : "Next", nextTimes(job)],
+                                ["Owner", job.owner ? <NodeLink name={job.owner} /> : "nobody"],
+                                ["Records at", job.keepers.join(", ")],
+                                ["If this dies", job.owner && <Heir job={job} />],
+                            ]} />
+                        </Section>
+                        {person?.isServed && <Definition job={job} />}
+                    </div>
+                )}
+                {(job || runs.length > 0) && (
+                    <Section title="Runs" aside={<Strip runs={runs} />}>
+                        <RunTable runs={runs} />
+                        {history.answer && !runs.length && <p class="quiet">Nothing has been due yet.</p>}
+                        <Caveat of={history} />
+                    </Section>
+                )}
+            </div>
+        </>
+    );
+}

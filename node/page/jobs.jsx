@@ -1,0 +1,63 @@
+// jobs.jsx - the list of jobs, a page at a time: the node searches and counts. #/jobs?search=&show=&node=&after=
+import { useEffect } from "preact/hooks";
+import { partsOf } from "./api.js";
+import { Job, JobState } from "./job.jsx";
+import { kinds, useAsk } from "./live.js";
+import { NoJobs } from "./now.jsx";
+import { Caveat, JobLink, NodeLink, Relative, Search, Sentence, State, Table } from "./parts.jsx";
+import { usePerson } from "./person.jsx";
+import { go, linkTo, replace } from "./route.js";
+import { JobStrip } from "./rows.jsx";
+import { count, number } from "./words.js";
+
+const PAGE_COUNT = 50;
+const FIELDS = "job,when,where,owner,paused,running,next_ms,last_due_ms,last_status,problem,needs_person,conflict_count,job_count,match_count";
+const FILTERS = [["", "All"], ["failed", "Need you"], ["conflicts", "Conflicts"]];
+
+const COLUMNS = [
+    ["Job", (job) => (
+        <>
+            <JobLink job={job.job} /> {job.conflict_count > 0 && <State word="conflict" tone="warn" />}
+            {job.problem && <div class="quiet"><Sentence text={job.problem} /></div>}
+        </>
+    ), "name"],
+    ["When", (job) => job.when, "wide"],
+    ["Where", (job) => job.where, "wide"],
+    ["Last", (job) => <JobState job={job} />, "last"],
+    ["Outcomes", (job) => <JobStrip job={job.job} lastDueMs={job.last_due_ms} />, "outcomes"],
+    ["Next", (job) => (job.paused ? <span class="state warn">paused</span> : <Relative atMs={job.next_ms} />), "tight next"],
+    ["Owner", (job) => <NodeLink name={job.owner} />, "wide"],
+];
+
+function List({ query: { search = "", show = "", node = "", after = "" } }) {
+    const parameters = { search: search.trim(), failed: show === "failed", conflicts: show === "conflicts", node, after };
+    // One more than is shown tells whether there is another page.
+    const asked = useAsk("/v1/jobs", { ...parameters, limit: PAGE_COUNT + 1, fields: FIELDS },
+        { on: kinds("run", "job", "member"), everyMs: 5000, keeps: true });
+    const found = partsOf(asked.answer, "job"), jobs = found.slice(0, PAGE_COUNT), [tally] = partsOf(asked.answer, "tally");
+    const link = (change) => linkTo("jobs", "", { search, show, node, ...change });
+    const person = usePerson(), isFiltered = search || show || node;
+    useEffect(() => void scrollTo(0, 0), [after]);
+    return (
+        <>
+            <h1>Jobs {tally && <small>{isFiltered && `${number(tally.match_count)} of `}{number(tally.job_count)}</small>}</h1>
+            <div class="tools">
+                <Search label="Search jobs" value={search} onChange={(text) => replace(link({ search: text }))} />
+                {FILTERS.map(([name, title]) => (
+                    <button aria-pressed={show === name} onClick={() => go(link({ show: name }))}>{title}</button>
+                ))}
+                {node && <button aria-pressed onClick={() => go(link({ node: "" }))}>Owned by {node} ✕</button>}
+                {person?.canSign && <a class="button last-tool" href={linkTo("edit")}>New job</a>}
+            </div>
+            <Table rows={jobs} keyOf={({ job }) => job} columns={COLUMNS} />
+            {tally && !jobs.length && (tally.job_count ? <p class="quiet">None of {count(tally.job_count, "job")} matches.</p> : <NoJobs />)}
+            <div class="tools">
+                {after && <a class="button" href={link({})}>First page</a>}
+                {found.length > PAGE_COUNT && <a class="button" href={link({ after: jobs.at(-1).job })}>Next page</a>}
+            </div>
+            <Caveat of={asked} />
+        </>
+    );
+}
+
+export const Jobs = ({ route }) => (route.subject ? <Job name={route.subject} /> : <List query={route.query} />);

@@ -1,0 +1,149 @@
+// nodes.jsx - the nodes, those in trouble first; and one node, with what would happen if it died.
+import { partsOf } from "./api.js";
+import { Findings } from "./findings.jsx";
+import { kinds, useAsk } from "./live.js";
+import { Caveat, Facts, JobLink, NodeLink, Search, Section, State, Table } from "./parts.jsx";
+import { linkTo, replace } from "./route.js";
+import { TurnTable } from "./rows.jsx";
+import { count, duration, number, size } from "./words.js";
+
+const JOB_COUNT = 20, TURN_COUNT = 20;
+const DISKS = { full: "disk full", failed: "disk failed" };
+
+export function troubleOf(member) {
+    if (member.state === "dead") return `away for ${duration(member.silent_ms, 1)}`;
+    if (member.state === "suspect") return `silent for ${duration(member.silent_ms, 1)}`;
+    if (member.state === "unheard") return "never heard; does its agent run?";
+    if (member.state === "left") return "";
+    if (member.copy_address) return "lives twice";
+    if (member.isolated) return "isolated";
+    return DISKS[member.storage] ?? (!member.takes_work ? "takes no work" : member.clock_trusted ? "" : "clock not trusted");
+}
+
+export const isUnwell = (member) => troubleOf(member) !== "";
+const rankOf = (member) => (member.state === "left" ? 2 : isUnwell(member) ? 0 : 1);
+const NAMES = new Intl.Collator("en", { numeric: true });
+export const membersOf = (answer) => partsOf(answer, "member").sort((a, b) => rankOf(a) - rankOf(b) || NAMES.compare(a.name, b.name));
+
+const labelsOf = ({ labels }) => labels.map(({ key, value }) => `${key}=${value}`).join(", ");
+
+function clockOf({ state, clock_known, clock_offset_ms: offsetMs, clock_trusted }) {
+    const offset = clock_known && `${offsetMs < 0 ? "−" : offsetMs ? "+" : ""}${duration(Math.abs(offsetMs))}`;
+    return state === "alive" && [offset, !clock_trusted && "not trusted"].filter(Boolean).join(", ");
+}
+
+const diskOf = ({ state, storage, queue }) =>
+    state === "alive" && [DISKS[storage], queue?.stored_size > 0 && size(queue.stored_size)].filter(Boolean).join(", ");
+
+const loadOf = ({ queue }) =>
+    queue && (["running", "frozen", "waiting"].filter((name) => queue[name]).map((name) => `${number(queue[name])} ${name}`).join(", ") || "idle");
+
+const MemberState = ({ member }) => <><State word={member.state} /> <span class={member.state === "alive" ? "state warn" : "quiet"}>{troubleOf(member)}</span></>;
+
+// The members, each with its `queue` if that has answered.
+function withQueues(members, queues) {
+    const byName = new Map(partsOf(queues.answer, "queue").map((queue) => [queue.node, queue]));
+    return membersOf(members.answer).map((member) => ({ ...member, queue: member.state === "left" ? undefined : byName.get(member.name) }));
+}
+
+const COLUMNS = [
+    ["Node", ({ name, self }) => <><NodeLink name={name} /> {self && <span class="quiet tight">this one</span>}</>, "name"],
+    ["State", (member) => <MemberState member={member} />],
+    ["Queue", loadOf, "load"],
+    ["Owns", ({ name, queue }) => queue && <a href={linkTo("jobs", "", { node: name })}>{number(queue.jobs_owned)}</a>, "amount"],
+    ["Clock", clockOf, "amount wide"],
+    ["Disk", diskOf, "amount wide"],
+    ["Version", ({ version }) => version, "tight wide apart"],
+    ["Labels", labelsOf, "wide"],
+];
+
+function List({ search = "" }) {
+    const members = useAsk("/v1/members", {}, { on: kinds("member"), everyMs: 5000 });
+    const queues = useAsk("/v1/queue", { limit: 1 }, { on: kinds("run", "member", "job"), everyMs: 5000 });
+    const all = withQueues(members, queues), wanted = search.trim().toLowerCase();
+    const shown = all.filter((member) => [member.name, member.state, member.version, labelsOf(member)].join(" ").toLowerCase().includes(wanted));
+    return (
+        <>
+            <h1>Nodes {members.answer && <small>{wanted && `${shown.length} of `}{all.length}</small>}</h1>
+            <div class="tools">
+                <Search label="Search names, labels, states" value={search} onChange={(text) => replace(linkTo("nodes", "", { search: text }))} />
+            </div>
+            <Table rows={shown} keyOf={({ node }) => node} columns={COLUMNS} />
+            {all.length === 1 && <p class="quiet"><code>katydid invite | ssh root@other katydid join - --service</code> adds a machine.</p>}
+            <Caveat of={members.answer ? queues : members} />
+        </>
+    );
+}
+
+function fateOf({ owner, is_each }) {
+    if (is_each) return <span class="quiet">goes on elsewhere, not here</span>;
+    return owner ? <>goes to <NodeLink name={owner} /></> : <State word="stands still" tone="warn" />;
+}
+
+// Those that would stand still come first.
+function IfItDies({ name }) {
+    const pace = { on: kinds("member", "job") };
+    const all = useAsk("/v1/owner", { names: name, limit: JOB_COUNT }, pace);
+    const orphans = useAsk("/v1/owner", { names: name, limit: JOB_COUNT, failed: true }, pace);
+    const [tally] = partsOf(all.answer, "tally");
+    const byJob = new Map([orphans, all].flatMap(({ answer }) => partsOf(answer, "owner")).map((heir) => [heir.job, heir]));
+    const heirs = [...byJob.values()].slice(0, JOB_COUNT);
+    return (
+        <Section title="If it dies" aside={tally?.match_count > heirs.length && <a href={linkTo("jobs", "", { node: name })}>all its jobs</a>}>
+            {tally && (
+                <p>
+                    {tally.match_count ? `It owns ${count(tally.match_count, "job")}; ` : "It owns no job."}
+                    {tally.match_count > 0 && (tally.orphan_count ? `${number(tally.orphan_count)} of them no other node may run.` : "none would stand still.")}
+                </p>
+            )}
+            <Table rows={heirs} keyOf={({ job }) => job} columns={[["Job", ({ job }) => <JobLink job={job} />], ["Then", fateOf]]} />
+            <Caveat of={all} />
+        </Section>
+    );
+}
+
+const amountOf = (name, amount) => (name === "memory" ? size(amount) : number(name === "cpu" ? amount / 1000 : amount));
+
+const roomOf = ({ capacity, used }) => capacity.map(({ name, amount }) => (
+    <div>{name}: {amountOf(name, used.find((one) => one.name === name)?.amount ?? 0)} of {amountOf(name, amount)} taken</div>
+));
+
+function Node({ name, status }) {
+    const members = useAsk("/v1/members", {}, { on: kinds("member"), everyMs: 5000 });
+    const isAlive = partsOf(members.answer, "member").some((member) => member.name === name && member.state === "alive");
+    const queues = useAsk(isAlive && "/v1/queue", { names: name, limit: TURN_COUNT }, { on: kinds("run"), everyMs: 3000 });
+    const member = withQueues(members, queues).find((one) => one.name === name);
+    const findings = partsOf(status.answer, "status")[0]?.findings ?? [];
+    if (!member) return <><h1>{name}</h1>{members.answer ? <p>There is no node of that name.</p> : <Caveat of={members} />}</>;
+    return (
+        <>
+            <h1>{name} <small><MemberState member={member} /></small></h1>
+            <Findings findings={findings.filter(({ matter, subject }) => subject === name && ["node", "clone"].includes(matter))} />
+            <div class="columns">
+                <div>
+                    <Section title="Machine">
+                        <Facts facts={[
+                            ["Address", member.address],
+                            ["Labels", labelsOf(member)],
+                            ["Clock", clockOf(member)],
+                            ["Disk", diskOf(member)],
+                            ["Version", member.version],
+                            ["Confined", member.confined],
+                            ["Room", member.queue && roomOf(member.queue)],
+                            ["Id", member.node],
+                        ]} />
+                    </Section>
+                    {isAlive && (
+                        <Section title="Queue" aside={member.queue && `${loadOf(member)}; by ${member.queue.discipline}`}>
+                            <TurnTable turns={partsOf(queues.answer, "turn")} />
+                            <Caveat of={queues} />
+                        </Section>
+                    )}
+                </div>
+                {(isAlive || member.state === "suspect") && <IfItDies name={name} />}
+            </div>
+        </>
+    );
+}
+
+export const Nodes = ({ route, status }) => (route.subject ? <Node name={route.subject} status={status} /> : <List search={route.query.search} />);
