@@ -117,6 +117,31 @@ static void begin_story(void)
     support_client_rows_done(room);
 }
 
+static void of_those_due_at_one_time_the_one_with_the_named_run_is_meant(void **state)
+{
+    (void)state;
+    for (uint8_t named = 1; named <= 2; named++) {
+        support_client_ask(room, (struct control_request){.kind = CONTROL_WHY,
+                                                          .job = "main/backup",
+                                                          .at_ms = minute(5),
+                                                          .run = named == 1 ? "01" : "02",
+                                                          .local = true});
+        for (uint8_t i = 1; i <= 2; i++) {
+            struct event_row row = {.kind = EVENT_ROW_RESULT, .signer = i == 1 ? room->self.id : other};
+            row.is.result = (struct ledger_result){
+                .occurrence = {.job = "main/backup", .life = 1, .target = row.signer, .due_ms = minute(5)},
+                .run = {{i}},
+                .attempt = 1,
+                .status = LEDGER_OK,
+                .reason = "",
+                .count = 1};
+            support_client_row(room, &row, &row.signer);
+        }
+        support_client_rows_done(room);
+        assert_int_equal(hear()->replies[0].is.why.run.b[0], named);
+    }
+}
+
 // The lines, and nothing else, in this order.
 static void told(const char *const *lines, size_t count)
 {
@@ -197,6 +222,7 @@ int main(void)
         TEST(what_nobody_wrote_about_is_explained_by_the_schedule),
         TEST(without_a_time_the_newest_due_time_is_meant),
         TEST(a_job_that_never_was_is_not_explained),
+        TEST(of_those_due_at_one_time_the_one_with_the_named_run_is_meant),
         TEST(lines_of_all_nodes_are_put_in_order_and_told_once),
         TEST(what_a_node_says_of_itself_is_told_if_it_had_to_do_with_it),
         TEST(what_is_about_another_due_time_is_left_out),

@@ -17,6 +17,7 @@ struct event_story;
 struct fleet;
 struct history;
 struct history_due;
+struct history_run;
 struct intake;
 struct job;
 struct jobs;
@@ -137,6 +138,8 @@ void api_story_row(struct answer *answer, const struct event_story *story);
 void api_story_done(struct api *api, struct answer *answer);
 
 // api_logs.c
+// Of what was gathered, the run whose id begins as asked, and its due time; NULL: none.
+const struct history_due *api_find_run(const struct answer *answer, const struct history_run **ret_run);
 void api_logs(struct api *api, uint64_t client, const struct control_request *request);
 void api_logs_more(struct api *api, struct answer *answer);
 void api_logs_done(struct api *api, struct answer *answer);

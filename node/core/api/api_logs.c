@@ -104,17 +104,18 @@ void api_drained(struct api *api, uint64_t client)
     }
 }
 
-// The run whose id begins as asked.
-static struct chosen find_prefix(const struct answer *answer)
+const struct history_due *api_find_run(const struct answer *answer, const struct history_run **ret_run)
 {
     for (size_t i = 0; i < answer->gather.count; i++)
         for (size_t k = 0; k < answer->gather.items[i].run_count; k++) {
             char hex[2 * RUN_ID_SIZE + 1];
             hex_encode(answer->gather.items[i].runs[k].run.b, RUN_ID_SIZE, hex);
-            if (strncmp(hex, answer->run_prefix, strlen(answer->run_prefix)) == 0)
-                return (struct chosen){&answer->gather.items[i], &answer->gather.items[i].runs[k]};
+            if (strncmp(hex, answer->run_prefix, strlen(answer->run_prefix)) != 0)
+                continue;
+            *ret_run = &answer->gather.items[i].runs[k];
+            return &answer->gather.items[i];
         }
-    return (struct chosen){0};
+    return NULL;
 }
 
 void api_logs_done(struct api *api, struct answer *answer)
@@ -124,7 +125,11 @@ void api_logs_done(struct api *api, struct answer *answer)
         return;
     }
     api_sort_history(api, answer, &answer->gather);
-    const struct chosen chosen = answer->run_prefix[0] ? find_prefix(answer) : choose(api, answer);
+    struct chosen chosen = {0};
+    if (answer->run_prefix[0])
+        chosen.due = api_find_run(answer, &chosen.run);
+    else
+        chosen = choose(api, answer);
     const struct history_run *run = chosen.run;
     if (run && chosen.due->part_count) {
         api_reply_parts(api, answer, chosen.due);

@@ -358,11 +358,23 @@ static void reply_lines(struct api *api, struct answer *answer, const struct his
     }
 }
 
+// Several may be due at one time, as on each node: the run that is named tells them apart.
+static const struct history_due *find_named(const struct answer *answer)
+{
+    const struct history_due *due =
+        answer->run_prefix[0] ? api_find_run(answer, &(const struct history_run *){0}) : NULL;
+    while (due && due->is_part)
+        due--;
+    return due;
+}
+
 // The due time asked about, or the stretch it lies in, or the first that came in the time named; without
 // one, the newest that has come.
 static const struct history_due *choose(const struct api *api, const struct answer *answer)
 {
     const struct history_due *stretch = NULL, *meant = NULL; // the first of those
+    if (find_named(answer))
+        return find_named(answer);
     for (size_t i = 0; i < answer->gather.count; i++) {
         const struct history_due *due = &answer->gather.items[i];
         int64_t time_ms = history_time_ms(due);
