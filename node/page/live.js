@@ -26,6 +26,9 @@ const tell = (name, data) => listeners.forEach((listener) => listener(name, data
 // The time by the node's clock, which the reader's need not share.
 export const nowMs = () => Date.now() + aheadMs;
 
+// The least rest between two askings of the whole fleet.
+export const getGapMs = () => gapMs;
+
 // Takes a status that has just come.
 export function setNode({ wall_ms: wallMs, members_alive: nodeCount }) {
     aheadMs = Math.abs(wallMs - Date.now()) > 3000 ? wallMs - Date.now() : 0;

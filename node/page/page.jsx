@@ -15,15 +15,19 @@ import { Nodes } from "./nodes.jsx";
 import { Now } from "./now.jsx";
 import { State } from "./parts.jsx";
 import { linkTo, useRoute } from "./route.js";
+import { Run } from "./run.jsx";
 import { Settle } from "./settle.jsx";
+import { Timeline } from "./timeline.jsx";
 import { shortJob, time } from "./words.js";
 
 // Those with a title are in the bar, in this order.
 const VIEWS = {
     now: { title: "Now", View: Now },
+    timeline: { title: "Timeline", View: Timeline },
     jobs: { title: "Jobs", View: Jobs },
     nodes: { title: "Nodes", View: Nodes },
     settle: { title: "To settle", View: Settle },
+    run: { View: Run },
     edit: { View: Edit },
 };
 

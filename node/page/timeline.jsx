@@ -1,0 +1,247 @@
+// timeline.jsx - runs over nodes and time: #/timeline?span_ms=&until_ms=&job=&node=. Without until_ms it follows now.
+//
+//   history.js, happenings.js (what there is) < plot.js (how it looks) < stage.js (how it is moved) < this file
+import "./timeline.css";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { partsOf } from "./api.js";
+import { askStory, happeningsOf } from "./happenings.js";
+import { BAD, DOUBLE, History, ROW_COUNT_MAX, WARN } from "./history.js";
+import { kinds, nowMs, useAsk, useLoad, useNow } from "./live.js";
+import { Sentence, State } from "./parts.jsx";
+import { LEGEND, bandWords, drawLegend } from "./plot.js";
+import { go, linkTo, linkToRun, replace } from "./route.js";
+import { Stage } from "./stage.js";
+import { count, duration, number, outcomeOf, shortJob, some, time, wholeJob } from "./words.js";
+
+const SPANS = { "1m": 60000, "15m": 900000, "1h": 3600000, "6h": 21600000, "1d": 86400000, "7d": 604800000, "30d": 2592000000 };
+const KEYS = "← → ↑ ↓ from run to run, Enter opens it, + and − zoom, Shift ← → move, End is now.";
+const ADDRESS_DELAY_MS = 200, TELL_GAP_MS = 250;
+
+let kept; // who looks at a run and comes back finds what was loaded
+const historyOf = (job) => (kept = kept?.job === job ? kept : new History(job));
+
+// All that the nodes have kept: an absence may have begun long before the window. If that is too much, the window's.
+function useHappenings(job, { fromMs, toMs }, members) {
+    const options = { on: kinds("member", "job"), everyMs: 10000, keeps: true };
+    const [isLong, setIsLong] = useState(false), stepMs = 2 ** Math.ceil(Math.log2(toMs - fromMs));
+    const window = isLong ? { sinceMs: Math.floor(fromMs / stepMs) * stepMs || 1, untilMs: Math.ceil(toMs / stepMs) * stepMs } : { sinceMs: 1 };
+    const { answer } = useLoad(JSON.stringify([job, window]), (signal) => askStory({ job, ...window }, signal), options);
+    useEffect(() => void (answer?.cutMs && setIsLong(true)), [answer]);
+    return useMemo(() => ({ cutMs: answer?.cutMs, ...happeningsOf(answer ?? { lines: [] }, members, nowMs()) }), [answer, members]);
+}
+
+// Where the address names no span: the shortest that has the newest page of runs in it, up to a day.
+function useFittingSpan(isWanted, job) {
+    const [until_ms] = useState(nowMs);
+    const { answer, error } = useAsk(isWanted && "/v1/runs", { job, until_ms, limit: 200, fields: "due_ms" });
+    const oldestMs = partsOf(answer, "run").at(-1)?.due_ms ?? until_ms - SPANS["15m"];
+    return answer || error ? Object.values(SPANS).find((ms) => ms > until_ms - oldestMs || ms === SPANS["1d"]) : 0;
+}
+
+function RunWords({ row }) {
+    const now = nowMs(), lateMs = row.started_ms - row.due_ms - row.jitter_ms;
+    const details = row.count > 1 ? [`${count(row.count, "due time")} from ${time(row.due_ms, now)} to ${time(row.last_due_ms, now)}`] : [
+        `due ${time(row.due_ms, now)}`,
+        row.started_ms && lateMs > 0 && `${duration(lateMs)} late`,
+        row.started_ms && `${row.ended_ms ? "took" : "runs for"} ${duration(Math.max(0, (row.ended_ms || now) - row.started_ms))}`,
+        row.attempt > 1 && `attempt ${row.attempt}`,
+        row.duplicate_count && "ran more than once",
+    ];
+    return (
+        <>
+            <div><strong>{shortJob(row.job)}</strong> {row.part_text} <State word={outcomeOf(row)} /> {row.started_ms > 0 && `on ${row.node}`}</div>
+            <div>{details.filter(Boolean).join(", ")}</div>
+            {row.status !== "open" && <div class="quiet">{row.reason}</div>}
+        </>
+    );
+}
+
+function ChosenWords({ chosen: { block, index, takeovers, band }, self }) {
+    const now = nowMs();
+    if (block) return <RunWords row={block.rows[index]} />;
+    if (band) return `${band.node} ${bandWords(band, self)} ${band.toMs === Infinity ? "since" : "from"} ${time(band.fromMs, now)}${band.toMs === Infinity ? "" : ` to ${time(band.toMs, now)}`}`;
+    return `${takeovers[0].node} took over ${some([...new Set(takeovers.map((line) => shortJob(line.job)))])} at ${time(takeovers[0].at_ms, now)}`;
+}
+
+// Beside what is chosen, on the side where there is room. It is also what a screen reader says.
+function Tip({ tip, self }) {
+    const own = useRef();
+    useLayoutEffect(() => {
+        const { style, offsetWidth, parentNode } = own.current;
+        if (tip) Object.assign(style, { left: `${Math.max(0, Math.min(tip.x - 20, parentNode.clientWidth - offsetWidth))}px`, top: `${tip.y + 4}px` });
+    }, [tip]);
+    return <div class="tip" role="status" ref={own}>{tip && <ChosenWords chosen={tip.chosen} self={self} />}</div>;
+}
+
+function Legend({ look }) {
+    const own = useRef();
+    useLayoutEffect(() => {
+        if (look) own.current.querySelectorAll("canvas").forEach((canvas, i) => drawLegend(canvas, look, Object.keys(LEGEND)[i]));
+    }, [look]);
+    return <ul class="legend" aria-label="Legend" ref={own}>{Object.keys(LEGEND).map((name) => <li><canvas aria-hidden="true" />{name}</li>)}</ul>;
+}
+
+function tally(history, { fromMs, toMs }, only) {
+    const sum = { runs: 0, bad: 0, missed: 0, doubles: 0 };
+    history.visit(fromMs, toMs, ({ place, mark, rows }, i) => {
+        const { node } = history.places[place[i]];
+        if (only && node !== only) return;
+        if (node) sum.runs++;
+        if (mark[i] & BAD) sum.bad += rows[i].count;
+        if (mark[i] & WARN) sum.missed += shareOf(rows[i], fromMs, toMs);
+        if (mark[i] & DOUBLE) sum.doubles++;
+    });
+    return sum;
+}
+
+// How many due times of a stretch lie in the window, if they are evenly spaced.
+function shareOf({ count: all, due_ms: firstMs, last_due_ms: lastMs }, fromMs, toMs) {
+    const stepMs = (lastMs - firstMs) / (all - 1);
+    return all > 1 ? Math.floor((Math.min(lastMs, toMs) - firstMs) / stepMs) - Math.ceil(Math.max(0, fromMs - firstMs) / stepMs) + 1 : 1;
+}
+
+// What the picture shows, in words, and what it cannot show.
+function Account({ history, happenings, window, only }) {
+    const now = nowMs(), { fromMs, toMs } = window, sum = tally(history, window, only);
+    const isLoading = !history.error && !history.isFull && history.gaps(fromMs, toMs).length > 0;
+    const blocks = history.blocks.filter((block) => block.untilMs >= fromMs && block.sinceMs <= toMs);
+    const silent = [...new Set(blocks.flatMap((block) => block.silent))], note = blocks.find((block) => block.note)?.note;
+    const takeovers = happenings.takeovers.filter(({ node, at_ms }) => at_ms >= fromMs && at_ms <= toMs && (!only || node === only));
+    const bands = (kind) => [...new Set(happenings.bands.filter((band) => band.kind === kind && band.fromMs <= toMs && band.toMs >= fromMs).map((band) => band.node))];
+    const facts = [
+        sum.runs || isLoading ? count(sum.runs, "run") : "no runs",
+        sum.bad && `${number(sum.bad)} ended badly`,
+        sum.missed && `${number(sum.missed)} missed or blocked`,
+        sum.doubles && `${number(sum.doubles)} of them doubles`,
+        takeovers.length && count(takeovers.length, "take-over"),
+        bands("away").length && `${some(bands("away"))} away`,
+        bands("cut").length && `${some(bands("cut"))} cut off`,
+    ];
+    return (
+        <div class="account">
+            <p>
+                <span class="quiet">{time(fromMs, now)} to {toMs > now ? "now" : time(toMs, now)}: </span>
+                {facts.filter(Boolean).join(" · ")}{isLoading && <span class="quiet waiting"> · loading…</span>}
+            </p>
+            {history.error?.status > 0 && <p class="note bad" role="alert"><Sentence text={history.error.message} /></p>}
+            {silent.length > 0 && <p class="quiet"><State word="In part:" tone="warn" /> no answer from {some(silent, 5)}.</p>}
+            {note && <p class="note warn">In part: {note}.</p>}
+            {history.isFull && <p class="note warn">Only {number(ROW_COUNT_MAX)} runs are loaded at once. Zoom in, or name a job.</p>}
+            {happenings.cutMs > 0 && happenings.cutMs < toMs && (
+                <p class="note warn">Take-overs and absences after {time(happenings.cutMs, now)} are too many to load. Zoom in, or name a job.</p>
+            )}
+        </div>
+    );
+}
+
+function JobFilter({ job, onChange }) {
+    const [typed, setTyped] = useState(null);
+    const { answer } = useAsk(typed !== null && "/v1/jobs", { search: typed, limit: 20, local: true, fields: "job" }, { keeps: true });
+    const names = partsOf(answer, "job").map((one) => shortJob(one.job));
+    const take = (name) => [setTyped(null), onChange(name.trim())];
+    const input = ({ target: { value }, inputType }) => (!value || (!/^(insertText|delete)/.test(inputType) && names.includes(value)) ? take(value) : setTyped(value));
+    return (
+        <form onSubmit={(event) => [event.preventDefault(), take(typed ?? job)]}>
+            <input type="search" list="job-names" aria-label="Of one job" placeholder="All jobs" value={typed ?? job} onInput={input}
+                onFocus={() => setTyped(job)} onBlur={() => setTyped(null)} autocapitalize="off" spellcheck={false} />
+            <datalist id="job-names">{names.map((name) => <option value={name} />)}</datalist>
+        </form>
+    );
+}
+
+function Tools({ stage, query, nodes, filter }) {
+    const step = (label, sign, act) => <button aria-label={label} title={label} onClick={act}>{sign}</button>;
+    const keepMiddle = (spanMs) => stage.move(spanMs, stage.untilMs && stage.untilMs + (spanMs - stage.spanMs) / 2);
+    return (
+        <div class="tools">
+            <span class="joined" role="group" aria-label="Span">
+                {Object.entries(SPANS).map(([name, ms]) => <button aria-pressed={stage?.spanMs === ms} onClick={() => keepMiddle(ms)}>{name}</button>)}
+            </span>
+            <span class="joined">
+                {step("Earlier", "‹", () => stage.pan(-0.5))}{step("Zoom out", "−", () => stage.zoom(2))}
+                {step("Zoom in", "+", () => stage.zoom(0.5))}{step("Later", "›", () => stage.pan(0.5))}
+                <button aria-pressed={!stage?.untilMs} onClick={() => stage.move(stage.spanMs, stage.untilMs ? 0 : nowMs())}>Follow now</button>
+            </span>
+            <JobFilter job={query.job ?? ""} onChange={(job) => filter({ job })} />
+            <select aria-label="Of one node" value={query.node ?? ""} onChange={(event) => filter({ node: event.target.value })}>
+                <option value="">All nodes</option>
+                {[...new Set([...nodes, query.node].filter(Boolean))].map((name) => <option value={name}>{name}</option>)}
+            </select>
+        </div>
+    );
+}
+
+// The stage, once its elements are there, and what it wants shown. The address follows it, a moment behind.
+function useStage(scroller, query) {
+    const [state, setState] = useState({}), latest = useRef();
+    const change = (part) => setState((old) => ({ ...old, ...part }));
+    latest.current = query;
+    useLayoutEffect(() => {
+        const control = new AbortController();
+        let timer;
+        const linkOf = (part) => linkTo("timeline", "", { ...latest.current, span_ms: stage.spanMs, until_ms: stage.untilMs || "", ...part });
+        const settle = () => {
+            clearTimeout(timer);
+            timer = 0;
+            if (location.hash.startsWith("#/timeline")) replace(linkOf());
+        };
+        const filter = (part) => [settle(), go(linkOf(part))];
+        const toggle = (name, value) => filter({ [name]: latest.current[name] === value ? "" : value });
+        const stage = new Stage(scroller.current, scroller.current.querySelector("canvas"), {
+            move: () => [clearTimeout(timer), (timer = setTimeout(settle, ADDRESS_DELAY_MS))],
+            choose: (chosen, x, y) => change({ tip: chosen && { chosen, x, y } }),
+            open: (row) => [settle(), go(linkToRun(row))],
+            name: ({ node, job }) => (job ? toggle("job", shortJob(job)) : toggle("node", node)),
+            look: (look) => change({ look }),
+        }, control.signal);
+        change({ stage, filter, isMoving: () => Boolean(timer) });
+        return () => [control.abort(), clearTimeout(timer)];
+    }, []);
+    return state;
+}
+
+function useLoading(history, stage) {
+    const [, setTick] = useState(0);
+    useLayoutEffect(() => {
+        if (!stage) return;
+        const control = new AbortController();
+        let toldMs = 0;
+        history.follow(() => stage.window, () => {
+            stage.redraw();
+            if (performance.now() - toldMs < TELL_GAP_MS) return; // each second has a render anyway
+            setTick((toldMs = performance.now()));
+        }, control.signal);
+        return () => control.abort();
+    }, [history, stage]);
+}
+
+export function Timeline({ route: { query } }) {
+    const job = query.job ? wholeJob(query.job) : "", history = historyOf(job), scroller = useRef();
+    const { stage, filter, isMoving, tip, look } = useStage(scroller, query);
+    const fittingMs = useFittingSpan(!(query.span_ms > 0), job), spanMs = query.span_ms > 0 ? Number(query.span_ms) : fittingMs;
+    const { answer } = useAsk("/v1/members", { fields: "name,state,self,silent_ms" }, { on: kinds("member") });
+    const members = useMemo(() => partsOf(answer, "member"), [answer]), now = useNow();
+    const nodes = members.filter((member) => member.state !== "left").map((member) => member.name);
+    useMemo(() => spanMs && stage && !isMoving() && stage.setWindow(spanMs, Number(query.until_ms) || 0), [stage, spanMs, query.until_ms]);
+    const window = stage?.window ?? { fromMs: now - SPANS["1m"], toMs: now }, happenings = useHappenings(job, window, members);
+    useLayoutEffect(() => void (spanMs && stage?.show({ history, happenings, nodes, only: query.node })), [stage, history, happenings, query.node, spanMs]);
+    useLoading(history, spanMs ? stage : null);
+    return (
+        <div class="timeline">
+            <h1>Timeline</h1>
+            <Tools stage={stage} query={query} nodes={nodes} filter={filter} />
+            <div class="plot">
+                <div class="scroller" ref={scroller} tabIndex={-1}>
+                    <div><canvas tabIndex={0} role="application" aria-label={`Runs over nodes and time. ${KEYS}`} /></div>
+                </div>
+                <Tip tip={tip} self={happenings.self} />
+            </div>
+            <Account history={history} happenings={happenings} window={window} only={query.node} />
+            <Legend look={look} />
+            <p class="quiet small">
+                What is no longer kept leaves a blank: a job keeps its last 100 runs for 30 days, unless it says otherwise.
+                <span class="wide"> Drag to move, turn the wheel to zoom, click a run or a name. Keys: {KEYS}</span>
+            </p>
+        </div>
+    );
+}
