@@ -7,7 +7,7 @@
 #include "proto/control.pb-c.h"
 
 static const struct codec_field REQUEST_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_STORY),
+    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_WATCH),
     CODEC_JOB_TEXT(2, struct control_request, job),
     CODEC_TEXT(3, struct control_request, run, LIMIT_TEXT_SIZE_MAX),
     CODEC_BLOBS(4, struct control_request, records, record_count, CONTROL_RECORD_COUNT_MAX,
@@ -442,6 +442,7 @@ bool control_is_for_guests(enum control_request_kind kind)
     case CONTROL_INVITES:
     case CONTROL_QUEUE:
     case CONTROL_LOOK:
+    case CONTROL_WATCH:
     case CONTROL_STORY:
         return true;
     case CONTROL_DRAIN:

@@ -57,6 +57,8 @@ enum control_request_kind {
     // reply.story each: what the nodes wrote from since_ms to until_ms, the oldest first, `limit` lines at
     // most; the end's next_ms is the since_ms of the next page
     CONTROL_STORY,
+    // Never ends: reply.watch at once, then reply.run, reply.member and reply.job as things happen anywhere
+    CONTROL_WATCH,
 };
 
 // Does it only read, or change nothing but by records that somebody has signed? All else is done in the name

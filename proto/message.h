@@ -195,6 +195,12 @@ enum {
     MESSAGE_ASK_LATEST = 0xff,
 };
 
+// MESSAGE_ASK_LATEST with this number asks for something else: to be told, under the same number, of runs as
+// they start and end (replies of proto/control.h), for `limit` milliseconds. Older builds say that they know
+// nothing of the job, whose name is none.
+#define MESSAGE_WATCH_NUMBER UINT64_MAX
+#define MESSAGE_WATCH_JOB    "-"
+
 struct message_ask {
     uint64_t number; // the asker's
     uint8_t kind;    // enum effect_query_kind, or MESSAGE_ASK_...

@@ -611,6 +611,7 @@ void core_step(struct core *core, const struct event *event)
     handover_tell(&core->schedule);
     fleet_pump(core);
     takeover_flush(&core->takeovers);
+    api_watch_tick(&core->api);
     clock_end(&core->intake);
 }
 
@@ -639,6 +640,7 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     if (core->takeovers.resume_ms)
         *ret_now_ms = MIN_OF(*ret_now_ms, core->takeovers.resume_ms);
     *ret_now_ms = MIN_OF(*ret_now_ms, ledger_flush_deadline_ms(&core->runs));
+    *ret_now_ms = MIN_OF(*ret_now_ms, api_watch_deadline_ms(&core->api));
     for (size_t i = 0; i < core->answers.count; i++)
         if (core->answers.items[i]->poll_ms)
             *ret_now_ms = MIN_OF(*ret_now_ms, core->answers.items[i]->poll_ms);

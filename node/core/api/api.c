@@ -44,6 +44,7 @@ static const struct {
     [CONTROL_QUEUE] = {api_queue, api_queue_done},
     [CONTROL_BACKUP] = {api_backup, api_backup_done},
     [CONTROL_LOOK] = {api_look, api_look_done},
+    [CONTROL_WATCH] = {api_watch, NULL},
     [CONTROL_STORY] = {api_story, api_story_done},
 };
 

@@ -93,6 +93,7 @@ struct api_job_state api_job_state(const struct api *api, const struct job *job)
 int64_t api_job_next_ms(const struct api *api, const struct job *job); // 0: none is known
 // One line of a list each.
 void api_job_reply(struct api *api, uint64_t client, const struct job *job);
+void api_job_changed_reply(struct api *api, uint64_t client, const char *name); // ranks nothing
 void api_owner_reply(struct api *api, uint64_t client, const struct job *job, const struct owner_rank *rank);
 
 // api_list.c: those among all jobs that somebody looks for.
@@ -150,6 +151,12 @@ void api_queue(struct api *api, uint64_t client, const struct control_request *r
 bool api_queue_told(struct api *api, uint64_t query, const struct message_list *replies,
                     const struct node_id *from);
 void api_queue_done(struct api *api, struct answer *answer);
+
+// api_watch.c
+void api_watch(struct api *api, uint64_t client, const struct control_request *request);
+void api_watch_told(struct api *api, const struct message_list *notes, const struct node_id *from);
+void api_watch_tick(struct api *api);                  // at the end of every step
+uint64_t api_watch_deadline_ms(const struct api *api); // UINT64_MAX: nothing waits to be told
 
 // api_why.c
 void api_why(struct api *api, uint64_t client, const struct control_request *request);

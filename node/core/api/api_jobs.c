@@ -202,6 +202,18 @@ static void reply_dead_life(struct api *api, uint64_t client, const char *name)
     answer_reply(api->answers, client, &reply);
 }
 
+void api_job_changed_reply(struct api *api, uint64_t client, const char *name)
+{
+    const struct job *job = jobs_find(api->jobs, name);
+    if (!job || !job->row) {
+        reply_dead_life(api, client, name);
+        return;
+    }
+    struct control_reply reply = signed_of(job, NULL);
+    reply.is.job.definition = (struct bytes){0};
+    answer_reply(api->answers, client, &reply);
+}
+
 // Somebody is about to change them and does not care whose they are or how they went.
 static void reply_named(struct api *api, uint64_t client, const struct control_request *request)
 {

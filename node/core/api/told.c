@@ -91,6 +91,8 @@ bool told_received(struct api *api, const struct node_id *from, struct bytes bod
     struct message_told told;
     bool is_well_formed = message_told_decode(body, &arena, &told) == 0;
     size_t at = is_well_formed ? find_peer(api, told.number, from) : SIZE_MAX;
+    if (is_well_formed && told.number == MESSAGE_WATCH_NUMBER)
+        api_watch_told(api, &told.envelopes, from);
     if (at != SIZE_MAX) {
         struct telling telling = {api, told.number, from};
         bool is_queue = api_queue_told(api, told.number, &told.envelopes, from);

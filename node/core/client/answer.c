@@ -41,6 +41,7 @@ void answers_deinit(struct answers *answers)
         answer_free(answers->items[i]);
     free(answers->items);
     free(answers->peers);
+    watch_deinit(&answers->watch);
     *answers = (struct answers){0};
 }
 

@@ -7,6 +7,7 @@
 #define NODE_CORE_CLIENT_ANSWER_H
 
 #include "node/core/calendar/heap.h"
+#include "node/core/client/watch.h"
 #include "node/core/ledger/history.h"
 #include "proto/base.h"
 #include "proto/bytes.h"
@@ -125,6 +126,7 @@ struct answers {
     size_t count, capacity;
     struct ask_peer *peers; // owned
     size_t peer_count, peer_capacity;
+    struct watch watch;
 };
 
 void answers_deinit(struct answers *answers);

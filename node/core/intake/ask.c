@@ -299,6 +299,11 @@ bool ask_received(struct intake *intake, const struct node_id *from, struct byte
     struct message_ask ask;
     if (message_ask_decode(body, &ask) || (ask.kind > EFFECT_QUERY_CAUSE && ask.kind < MESSAGE_ASK_QUEUE))
         return false;
+    if (ask.number == MESSAGE_WATCH_NUMBER) {
+        watch_lease(&intake->answers->watch, from,
+                    intake->self->now_ms + MIN_OF(ask.limit, (uint32_t)WATCH_LEASE_MS));
+        return true;
+    }
     if (ask.kind >= MESSAGE_ASK_QUEUE) {
         (ask.kind == MESSAGE_ASK_QUEUE ? tell_queue
          : hash_is_zero(&ask.cause)    ? tell_latest

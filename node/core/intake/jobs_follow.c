@@ -13,6 +13,7 @@
 #include "node/core/calendar/zone.h"
 #include "node/core/cause/causes.h"
 #include "node/core/cause/upstream.h"
+#include "node/core/client/answer.h"
 #include "node/core/intake/intake.h"
 #include "node/core/intake/past.h"
 #include "node/core/job/blackout.h"
@@ -296,6 +297,7 @@ void jobs_follow(struct intake *intake, struct table_job *row)
     struct table_job_key key = table_job_get_key(row);
     char name[NAME_JOB_ROOM];
     name_join_job(key.namespace_name, key.name, name);
+    watch_job(&intake->answers->watch, name);
     past_follow(intake, row, jobs_find(intake->jobs, name));
     struct job *job = row->active ? jobs_get(intake->jobs, name) : jobs_find(intake->jobs, name);
     if (!job)

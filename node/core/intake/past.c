@@ -302,6 +302,7 @@ static void write_verdict(struct intake *intake, const struct past_view *view,
     struct job *job = jobs_find(intake->jobs, view->job.name), stand_in = view->job;
     ledger_writer_note_verdict(job && job->life == view->job.life ? job : &stand_in, verdict);
     ledger_writer_write_verdict(intake->ledger, verdict);
+    watch_verdict(&intake->answers->watch, job, verdict);
     known_deinit(&stand_in.known);
 }
 

@@ -1,6 +1,7 @@
 #include "node/core/schedule/barred.h"
 
 #include "node/core/calendar/due.h"
+#include "node/core/client/answer.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/known.h"
@@ -23,6 +24,7 @@ static void write_stretch(struct schedule *schedule, struct job *job, struct job
         .reason = barred->reason,
         .at_ms = schedule->self->wall_ms};
     ledger_writer_write_verdict(schedule->ledger, &verdict);
+    watch_verdict(&schedule->answers->watch, job, &verdict);
     barred->written = barred->count;
     slot->decided_ms = MAX_OF(slot->decided_ms, barred->last_ms);
 }

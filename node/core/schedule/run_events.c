@@ -138,6 +138,7 @@ static void finish(struct schedule *schedule, struct run *run)
         ledger_writer_write_result(schedule->ledger, &result);
     }
     answer_run_ended(schedule->answers, &result.run);
+    watch_result(&schedule->answers->watch, job, &result);
     if (!job)
         return;
     assert(job->live > 0);
@@ -241,6 +242,13 @@ static void started(struct schedule *schedule, struct run *run, const struct fra
         return;
     run->state = RUN_RUNNING;
     run->started_ms = frame->started_ms;
+    watch_result(&schedule->answers->watch, job_of(schedule, run),
+                 &(struct ledger_result){.occurrence = known_occurrence(run->job, run->life, &run->key),
+                                         .run = run->id,
+                                         .attempt = run->attempt,
+                                         .reason = "running",
+                                         .started_ms = run->started_ms,
+                                         .exit_code = -1});
     if (run->is_frozen) // the runner may not have known the run when it was told
         runs_signal(schedule->runs, run, FRAME_STOP);
 }
@@ -369,6 +377,7 @@ static void tell_given_up(struct schedule *schedule, const struct run *run, stru
                                          .definition = run->start.definition};
     ledger_writer_note_result(job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
+    watch_result(&schedule->answers->watch, job, &result);
 }
 
 static void look_at_start(struct schedule *schedule, struct run *run)

@@ -94,6 +94,7 @@ void schedule_verdict(struct schedule *schedule, struct job *job, const struct k
     made.last_due_ms = last_ms;
     made.at_ms = schedule->self->wall_ms;
     ledger_writer_note_verdict(job, &made);
+    watch_verdict(&schedule->answers->watch, job, &made);
     ledger_writer_write_verdict(schedule->ledger, &made);
 }
 
@@ -112,6 +113,7 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
     result.definition = job->definition_id;
     ledger_writer_note_result(job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
+    watch_result(&schedule->answers->watch, job, &result);
     answer_run_ended(schedule->answers, &result.run);
 }
 
@@ -139,6 +141,7 @@ void schedule_close_due(struct schedule *schedule, struct job *job, const struct
     made.at_ms = schedule->self->wall_ms;
     made.count = 1;
     ledger_writer_note_verdict(job, &made);
+    watch_verdict(&schedule->answers->watch, job, &made);
     coalesce_verdict(schedule->runs, &made, step_ms);
 }
 
