@@ -8,6 +8,11 @@
 #define FIELD(number, kind, member, most, key, place, name, argument, help, ...)                             \
     {name, argument, false, help},
 
+#define PRINT_RECORDS                                                                                        \
+    {                                                                                                        \
+        "print-records", NULL, false, "sign, but only print what POST /v1/records takes"                     \
+    }
+
 static const struct command_option ADD[] = {DEFINITION_OPTIONS(OPTION, FIELD)};
 
 static const struct command_option APPLY[] = {
@@ -15,6 +20,8 @@ static const struct command_option APPLY[] = {
     {"prune", NULL, false, "also delete jobs of these namespaces that no file has"},
     {"yes", NULL, false, "with --prune: delete without asking"},
     {"user", "NAME", false, "with whose rights jobs run that name no user"},
+    {"replaces", "RECORD", false, "one job, if its record (show --json) is still this, or none"},
+    PRINT_RECORDS,
 };
 
 static const struct command_option CHECK[] = {
@@ -40,7 +47,10 @@ static const struct command_option PAUSE[] = {
     {"until", "TIME", false, "resume by itself then"},
     {"for", "DUR", false, "resume by itself after this long"},
     {"note", "TEXT", false, "why"},
+    PRINT_RECORDS,
 };
+
+static const struct command_option RESUME[] = {PRINT_RECORDS};
 
 static const struct command_option RUN[] = {
     {"wait", NULL, false, "wait for the end; exit 0 only if it was ok"},
@@ -50,6 +60,7 @@ static const struct command_option RUN[] = {
     {"from", "TIME", false, "not now but for each past due time since then, one after another"},
     {"until", "TIME", false, "with --from: up to then"},
     {"missing", NULL, false, "with --from: only those that did not end well"},
+    PRINT_RECORDS,
 };
 
 static const struct command_option SET[] = {
@@ -190,6 +201,7 @@ static const struct command COMMANDS[] = {
         .arguments = {"JOB", 1, 1},
         .help = "lift the pauses of a job",
         .example = "resume backup",
+        COMMAND_OPTIONS(RESUME),
         .run = commands_resume,
     },
     {

@@ -233,6 +233,7 @@ static bool parse_key(const char *text, struct keystore_key *key)
         !find_hex(text, "public", key->public_key.b, PUBLIC_KEY_SIZE) ||
         !find_value(text, "name", key->name, sizeof key->name) || !name_is_valid(bytes_of_text(key->name)))
         return false;
+    key->is_sealed = strstr(text, "\nsealed ") != NULL;
     key->role = strcmp(role, "root") == 0 ? KEYSTORE_ROOT : KEYSTORE_OPERATOR;
     return key->role == KEYSTORE_ROOT || strcmp(role, "operator") == 0;
 }

@@ -30,6 +30,7 @@ struct keystore_key {
     char name[NAME_ROOM];
     uint8_t seed[32];
     struct public_key public_key; // of the seed
+    bool is_sealed;               // in its file
 };
 
 enum { KEYSTORE_FILE_ROOM = 4096 };

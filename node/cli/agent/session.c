@@ -15,6 +15,7 @@ int session_open_signing(const struct command_line *line, struct session *ret_se
     int status = session_open(line, ret_session);
     if (status != COMMAND_DONE)
         return status;
+    ret_session->is_printing = command_line_has(line, "print-records");
     return sign_open(line, &ret_session->client, &ret_session->trust, &ret_session->signer);
 }
 
@@ -74,7 +75,11 @@ int session_put(struct session *session)
     struct bytes *views = base_alloc(session->record_count + 1, sizeof *views);
     for (size_t i = 0; i < session->record_count; i++)
         views[i] = buffer_view(&session->records[i]);
-    int status = sign_put(&session->client, views, session->record_count);
+    int status = COMMAND_DONE;
+    if (session->is_printing)
+        sign_print(views, session->record_count);
+    else
+        status = sign_put(&session->client, views, session->record_count);
     free(views);
     drop_records(session);
     return status;

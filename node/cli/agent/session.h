@@ -14,6 +14,7 @@ struct session {
     struct directory directory; // zero without nodes_open
     struct buffer *records;     // owned: signed, and not handed over yet
     size_t record_count, record_capacity;
+    bool is_printing; // --print-records: they go to stdout, where nothing else may, instead of to the agent
 };
 
 // Each gives a command_status, said on stderr; session_close is needed after any of them.

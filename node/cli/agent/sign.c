@@ -7,6 +7,7 @@
 #include "crdt/permission.h"
 #include "crdt/scope.h"
 #include "node/cli/agent/keystore.h"
+#include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
 
@@ -18,6 +19,7 @@ enum {
 
 static int load_key(const struct command_line *line, const struct trust *trust, struct keystore_key *ret_key)
 {
+    struct keystore_text file;
     const char *chosen = command_line_find(line, "operator");
     char *path = chosen ? base_copy_text(chosen) : keystore_path(trust->keys, KEYSTORE_OPERATOR_FILE);
     int status;
@@ -25,8 +27,11 @@ static int load_key(const struct command_line *line, const struct trust *trust, 
         status = print_failure(
             "no operator key in %s: ask for one with `katydid key request NAME`, or give --operator FILE",
             trust->keys);
+    else if (command_line_has(line, "dry-run"))
+        status = keystore_read(path, &file, ret_key);
     else
         status = keystore_load(path, ret_key);
+    sodium_memzero(&file, sizeof file);
     free(path);
     return status;
 }
@@ -79,7 +84,8 @@ static int take_time(struct client *client, struct signer *signer)
 int sign_open_with(const struct keystore_key *key, const struct trust *trust, struct signer *ret_signer)
 {
     int status = check_key(trust, key);
-    *ret_signer = (struct signer){.trust = trust, .key = keystore_signer(key)};
+    *ret_signer = (struct signer){.trust = trust, .key = keystore_signer(key), .is_sealed = key->is_sealed};
+    ret_signer->key.key = key->public_key; // of a dry run there is no seed
     return status == COMMAND_DONE ? check_operator(ret_signer) : status;
 }
 
@@ -195,4 +201,17 @@ int sign_put(struct client *client, const struct bytes *records, size_t count)
         at = at && client->reconnect_count ? 0 : end;
     }
     return status;
+}
+
+void sign_print(const struct bytes *records, size_t count)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++) {
+        size_t room = sodium_base64_ENCODED_LEN(records[i].size, sodium_base64_VARIANT_ORIGINAL);
+        char *text = base_alloc(room, 1);
+        sodium_bin2base64(text, room, records[i].data, records[i].size, sodium_base64_VARIANT_ORIGINAL);
+        json_array_append_new(list, json_string(text));
+        free(text);
+    }
+    document_print(json_pack("{s:o}", "records", list));
 }

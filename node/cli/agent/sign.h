@@ -17,9 +17,10 @@ struct signer {
     struct stamp_clock stamps;
     uint64_t authority_number;
     const struct authority_log_operator *operator_;
+    bool is_sealed;
 };
 
-// A command_status, said on stderr.
+// A command_status, said on stderr. With --dry-run no passphrase is asked for, and nothing may be signed.
 int sign_open(const struct command_line *line, struct client *client, const struct trust *trust,
               struct signer *ret_signer) WARN_UNUSED;
 // Without an agent, so for nothing that has a stamp. sign_close is needed either way.
@@ -46,5 +47,7 @@ void sign_all(const struct signer *signer, struct envelope_draft *drafts, size_t
 
 // Hands the records over and waits until they are durable. Refusals are said on stderr, one line each.
 int sign_put(struct client *client, const struct bytes *records, size_t count) WARN_UNUSED;
+// Instead of that: {"records":[BASE64,...]} on stdout, as POST /v1/records takes them.
+void sign_print(const struct bytes *records, size_t count);
 
 #endif

@@ -45,6 +45,7 @@ struct work { // of a job that is added
 
 struct plan {
     struct job_set set;
+    const char *replaces; // --replaces; NULL: whatever is there
     struct session session;
     struct step *steps; // owned: one for each job of the set, in its order; then what is pruned
     size_t count, capacity;
@@ -95,6 +96,24 @@ static void draft_step(struct session *session, struct step *step, const struct 
     definition_encode(definition, &step->record);
 }
 
+// So that what is signed follows what its author saw.
+static int check_replaced(const struct plan *plan, const struct job_view *view)
+{
+    const char *name = name_short_job(view->job);
+    if (!plan->replaces ||
+        strcmp(plan->replaces, view->row ? print_hex(&view->signed_.id, HASH_SIZE).text : "none") == 0)
+        return COMMAND_DONE;
+    if (!view->row)
+        return print_failure("there is no job %s to replace: it was deleted meanwhile, or has another name "
+                             "in the text; nothing was signed",
+                             name);
+    if (strcmp(plan->replaces, "none") == 0)
+        return print_failure("there is a job %s already; nothing was signed: choose another name", name);
+    return print_failure(
+        "%s is not what the text began with: %s has signed version %llu; nothing was signed: look at it anew",
+        name, view->signed_.signer, (unsigned long long)view->signed_.definition.version);
+}
+
 static int plan_job(void *context, const struct job_view *view)
 {
     struct plan *plan = context;
@@ -102,16 +121,20 @@ static int plan_job(void *context, const struct job_view *view)
     const struct definition *definition = &job->definition;
     const struct definition *base = view->row ? &view->signed_.definition : NULL;
     job_change_keep_anchors(job, base);
-    // What does not run any more because of its signer is signed anew.
-    bool is_same = base && view->signed_.permission == PERMISSION_GRANTED &&
+    int status = check_replaced(plan, view);
+    if (status != COMMAND_DONE)
+        return status;
+    // What does not run any more because of its signer is signed anew; so is what somebody who has looked at
+    // it prefers to its conflicts.
+    bool is_same = base && !(plan->replaces && view->row->conflict_count) &&
+                   view->signed_.permission == PERMISSION_GRANTED &&
                    job_change_is_signed(definition, base, view->signed_.body);
     enum step_kind kind = is_same ? STEP_UNCHANGED : base ? STEP_CHANGED : STEP_ADDED;
     struct step *step = add_step(plan, kind, view->job);
     step->wanted = job;
     if (is_same)
         return COMMAND_DONE;
-    int status =
-        sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user);
+    status = sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user);
     if (status == COMMAND_DONE)
         draft_step(&plan->session, step, view);
     return status;
@@ -271,6 +294,34 @@ static void print_step(const struct step *step)
         diff_print(buffer_view(&step->before), buffer_view(&step->after), stdout);
 }
 
+// Of what is added all lines are new, with all that was left to defaults.
+static json_t *diff_document(const struct plan *plan)
+{
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+    for (const struct step *step = plan->steps; out && step < plan->steps + plan->count; step++) {
+        struct buffer added = {0};
+        if (step->kind == STEP_ADDED)
+            job_yaml_print(&step->wanted->definition, name_short_job(step->job), &added);
+        if (step->kind == STEP_ADDED || step->kind == STEP_CHANGED)
+            diff_print(buffer_view(&step->before), buffer_view(added.size ? &added : &step->after), out);
+        buffer_deinit(&added);
+    }
+    if (out)
+        fclose(out);
+    json_t *document = document_bytes(bytes_of(text, size));
+    free(text);
+    return document;
+}
+
+static json_t *dry_document(const struct plan *plan)
+{
+    const struct signer *signer = &plan->session.signer;
+    return json_pack("{s:o, s:{s:s, s:b}}", "diff", diff_document(plan), "signer", "name",
+                     signer->operator_->name, "is_sealed", signer->is_sealed);
+}
+
 // `why_not`: why nothing of it was done; "" when it was.
 static void print_plan(const struct command_line *line, const struct plan *plan, const char *why_not)
 {
@@ -287,6 +338,8 @@ static void print_plan(const struct command_line *line, const struct plan *plan,
             print_step(&plan->steps[i]);
     }
     json_object_set_new(document, "dry_run", json_boolean(why_not[0]));
+    if (is_json && command_line_has(line, "dry-run"))
+        json_object_update_new(document, dry_document(plan));
     if (is_json)
         document_print(json_incref(document));
     else
@@ -328,7 +381,11 @@ static int put_plan(struct plan *plan)
     sign_all(&plan->session.signer, drafts, count);
     for (size_t i = 0; i < count; i++)
         records[i] = buffer_view(drafts[i].record);
-    int status = sign_put(&plan->session.client, records, count);
+    int status = COMMAND_DONE;
+    if (plan->session.is_printing)
+        sign_print(records, count);
+    else
+        status = sign_put(&plan->session.client, records, count);
     free(drafts);
     free(records);
     return status;
@@ -352,7 +409,7 @@ static int carry_out(const struct command_line *line, struct plan *plan)
                              plan->totals[STEP_PRUNED], plan->totals[STEP_PRUNED] == 1 ? "" : "s");
     }
     int status = is_dry ? COMMAND_DONE : put_plan(plan);
-    if (status != COMMAND_DONE)
+    if (status != COMMAND_DONE || plan->session.is_printing)
         return status;
     print_plan(line, plan, is_dry ? "--dry-run" : "");
     notice_never(plan);
@@ -381,10 +438,14 @@ static int read_files(const struct command_line *line, struct job_set *set)
 
 int commands_apply(const struct command_line *line)
 {
-    struct plan plan = {0};
+    struct plan plan = {.replaces = command_line_find(line, "replaces")};
+    if (command_line_has(line, "print-records") && command_line_has(line, "dry-run"))
+        return print_usage("--print-records signs, --dry-run does not; choose one");
     if (command_line_has(line, "yes") && !command_line_has(line, "prune"))
         return print_usage("--yes goes with --prune");
     int status = read_files(line, &plan.set);
+    if (status == COMMAND_DONE && plan.replaces && plan.set.job_count != 1)
+        status = print_failure("one job is to be replaced, and the text holds %zu", plan.set.job_count);
     if (status == COMMAND_DONE)
         status = session_open_signing(line, &plan.session);
     if (status == COMMAND_DONE)

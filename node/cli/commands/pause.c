@@ -15,6 +15,8 @@ static int put_and_tell(const struct command_line *line, struct session *session
 {
     const char *name = name_short_job(session->view.job);
     int status = session_put(session);
+    if (session->is_printing)
+        return status;
     if (status == COMMAND_DONE && command_line_has(line, "json"))
         document_print(
             json_pack("{s:s, s:s, s:o}", "name", name, "done", what, "record", document_hex(&id, sizeof id)));
@@ -97,10 +99,13 @@ int commands_resume(const struct command_line *line)
     if (status == COMMAND_DONE && count == 0 &&
         (definition->pause_after || definition->parts.kind == PARTS_ROLLING))
         ids[count++] = session.view.signed_.id.hash;
-    if (status == COMMAND_DONE && count == 0)
+    if (status == COMMAND_DONE && count == 0) {
         print_notice("%s is not paused; nothing was done", name_short_job(session.view.job));
-    else if (status == COMMAND_DONE)
+        if (session.is_printing)
+            sign_print(NULL, 0);
+    } else if (status == COMMAND_DONE) {
         status = put_pause(line, &session, &(struct pause){.lifts = ids, .lift_count = count});
+    }
     session_close(&session);
     return status;
 }

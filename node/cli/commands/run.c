@@ -334,7 +334,7 @@ static int run(const struct command_line *line, struct session *session, uint64_
         command_line_has(line, "missing"))
         return run_past(line, session, &order);
     status = put_order(session, &order, &id);
-    if (status != COMMAND_DONE)
+    if (status != COMMAND_DONE || session->is_printing)
         return status;
     json_t *document = is_json ? json_pack("{s:s, s:o}", "name", name_short_job(view->job), "order",
                                            document_hex(&id, sizeof id))
@@ -353,6 +353,9 @@ int commands_run(const struct command_line *line)
 {
     struct session session = {0};
     uint64_t within_ms = WITHIN_MS_DEFAULT;
+    if (command_line_has(line, "print-records") &&
+        (command_line_has(line, "wait") || command_line_has(line, "from")))
+        return print_usage("--print-records goes neither with --wait nor with --from");
     int status = read_within(line, &within_ms);
     if (status == COMMAND_DONE)
         status = session_open_job(line, SCOPE_TRIGGER, &session);

@@ -10,6 +10,7 @@
 #include "node/cli/agent/client.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/web_person.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/http/site.h"
@@ -18,6 +19,7 @@ enum { LOOK_MS = 60 * 1000, UNUSED_MS = 60 * 60 * 1000 };
 
 struct sitting {
     struct site site;
+    struct web_person person;
     const char *directory;
     uv_loop_t loop;
     uv_timer_t look;
@@ -32,8 +34,14 @@ static int connect_to_agent(void *context)
     return error ? error : socket;
 }
 
+static void serve_person(struct site *site, struct http_client *client, const struct http_request *request)
+{
+    web_person_serve(&CONTAINER_OF(site, struct sitting, site)->person, client, request);
+}
+
 static void end_sitting(struct sitting *sitting)
 {
+    web_person_close(&sitting->person);
     site_close(&sitting->site);
     uv_close((uv_handle_t *)&sitting->look, NULL);
     for (size_t i = 0; i < COUNT_OF(sitting->signals); i++)
@@ -107,6 +115,8 @@ static void watch_for_the_end(struct sitting *sitting)
 static int sit(const struct command_line *line, const char *directory, const struct address *address)
 {
     struct sitting sitting = {.site.gateway = {.connect = connect_to_agent, .context = &sitting},
+                              .site.serve_person = serve_person,
+                              .person = {.loop = &sitting.loop, .line = line},
                               .directory = directory};
     gate_make_token(sitting.site.gate.token);
     int result = uv_loop_init(&sitting.loop);

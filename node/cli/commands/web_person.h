@@ -11,7 +11,7 @@
 //                             is a whole job file; `version` names the definition, and is only passed back
 //   POST /person/check        {"text", "version"} -> {"is_fine": bool, "explanation", "diff", "said"}: what
 //                             `check` prints; the lines "- old" and "+ new" that signing would change, "" if
-//                             none; mistakes ("-:LINE:COLUMN: ...") and warnings. Nothing is signed
+//                             none; mistakes ("stdin:LINE:COLUMN: ...") and warnings. Nothing is signed
 //   POST /person/apply        {"text", "version"}: the text holds one job, and `version` is that of
 //   /person/job,
 //                             or "" for a job that is not there yet. Refused if that is no longer so. Settles

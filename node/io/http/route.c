@@ -111,6 +111,16 @@ static struct bytes unescape(const char **text, const char *ends, struct arena *
     return bytes_of(start, (size_t)(out - start));
 }
 
+const char *route_find_value(const char *query, const char *name, struct arena *arena)
+{
+    for (query += strspn(query, "&"); *query; query += strspn(query, "&")) {
+        const struct bytes given = unescape(&query, "=&", arena), value = unescape(&query, "&", arena);
+        if (bytes_equal(given, bytes_of_text(name)))
+            return name_is_text(value, value.size) ? (const char *)value.data : NULL;
+    }
+    return NULL;
+}
+
 static bool take_parameter(struct reading *reading, struct bytes name, struct bytes value)
 {
     const struct route_parameter *parameters = reading->route->parameters;

@@ -42,6 +42,9 @@ const struct route *route_at(size_t index); // NULL behind the last
 const struct route *route_find(const char *path);
 const char *route_method(const struct route *route);
 
+// Of one parameter of any query, in an arena without a ceiling. NULL: it is not there, or is no text.
+const char *route_find_value(const char *query, const char *name, struct arena *arena);
+
 // False: the request has been refused, and there is nothing to give back.
 bool route_read(const struct route *route, struct http_client *client, const struct http_request *request,
                 struct route_call *ret_call) WARN_UNUSED;
