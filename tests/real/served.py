@@ -1,10 +1,13 @@
 # served.py - what an agent or `katydid web` serves over HTTP, as a client sees it.
 import collections
+import fcntl
 import http.client
 import json
+import os
 import re
 import socket
 import subprocess
+import termios
 import urllib.parse
 
 import fleet
@@ -68,10 +71,16 @@ def by_agent(node, *options):
     return Served(re.findall(r"serving http://(\S+);", node.log_text())[-1], node.run("web", "--token").stdout.strip())
 
 
-def by_web(node, *options):
-    """`katydid web` beside a running agent; to be closed."""
+def by_web(node, *options, terminal=None):
+    """`katydid web` beside a running agent; to be closed. `terminal`: a descriptor, of the one that controls it."""
+    def prepare():
+        processes.die_with_the_test()
+        if terminal is not None:
+            os.setsid()
+            fcntl.ioctl(terminal, termios.TIOCSCTTY, 0)
+
     process = subprocess.Popen(node.command("web", "--json", *options), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                               env=node.fleet.environment, text=True, preexec_fn=processes.die_with_the_test)
+                               env=node.fleet.environment, text=True, preexec_fn=prepare)
     text = ""
     while not text.rstrip().endswith("}"):
         line = process.stdout.readline()

@@ -96,8 +96,8 @@ static void forget(struct sim *sim, const struct sim_answer *answer)
     }
 }
 
-struct sim_answer *sim_person_ask(struct sim *sim, struct sim_node *node,
-                                  const struct control_request *request)
+struct sim_answer *sim_person_begin(struct sim *sim, struct sim_node *node,
+                                    const struct control_request *request)
 {
     struct sim_people *people = sim->people;
     GROW(people->answers, people->count + 1, people->capacity);
@@ -117,6 +117,22 @@ struct sim_answer *sim_person_ask(struct sim *sim, struct sim_node *node,
         sim_node_post(node, 0, &event, buffer_view(&message));
         buffer_deinit(&message);
     }
+    return answer;
+}
+
+void sim_person_hang_up(struct sim *sim, struct sim_answer *answer)
+{
+    const struct event event = {.kind = EVENT_CONTROL_GONE, .is.control.client = answer->client};
+    if (!answer->is_done)
+        sim_node_post(answer->node, 0, &event, (struct bytes){0});
+    forget(sim, answer);
+    sim_answer_free(answer);
+}
+
+struct sim_answer *sim_person_ask(struct sim *sim, struct sim_node *node,
+                                  const struct control_request *request)
+{
+    struct sim_answer *answer = sim_person_begin(sim, node, request);
     (void)sim_run_until(sim, is_done, answer, PATIENCE_MS);
     forget(sim, answer);
     return answer;

@@ -31,6 +31,10 @@ void sim_person_reply(struct sim *sim, uint64_t client, struct bytes message, bo
 // Asks and goes on with the world until it is answered, at most 10 s. Free with sim_answer_free.
 struct sim_answer *sim_person_ask(struct sim *sim, struct sim_node *node,
                                   const struct control_request *request) WARN_UNUSED;
+// Asks and does not wait: the answer grows as the world goes on, until the person hangs up, which frees it.
+struct sim_answer *sim_person_begin(struct sim *sim, struct sim_node *node,
+                                    const struct control_request *request) WARN_UNUSED;
+void sim_person_hang_up(struct sim *sim, struct sim_answer *answer);
 void sim_answer_free(struct sim_answer *answer);
 // Decodes one reply into the arena.
 void sim_answer_get(const struct sim_answer *answer, size_t index, struct arena *arena,

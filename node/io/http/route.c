@@ -59,7 +59,7 @@ static const struct route ROUTES[] = {
      {{"job", "its last run", false}, OF_RUN, LOCAL}},
     {"/v1/logs/events", "What a run wrote and writes, until it ends", CONTROL_LOGS, PART(LOG) | PART(RUN),
      &format_events, ROUTE_FOLLOWS, {{"job", "its last run", false}, OF_RUN}},
-    {"/v1/events", "Runs as they start and end, and members and jobs as they change, on any node. Of a job its life "
+    {"/v1/events", "Runs as they start (unless they are over in a moment) and end, and members and jobs as they change, on any node. Of a job its life "
      "(even: deleted), version and pause; of a run what its node knows. `watch` counts what was too much to tell",
      CONTROL_WATCH, PART(WATCH) | PART(RUN) | PART(MEMBER) | PART(JOB), &format_events, ROUTE_BROADCAST, {{0}}},
     {"/v1/authority", "The signed records that say who may sign, and who is a node", CONTROL_AUTHORITY, PART(RECORD),

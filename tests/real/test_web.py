@@ -1,0 +1,143 @@
+# test_web.py - what the page lives on: lists, events from all nodes, and the person's key in `katydid web`.
+import json
+import os
+import pty
+import time
+
+import fleet
+import served
+import story
+
+TEXT = """katydid: 1
+jobs:
+  lab/backup:
+    daily: "02:30"
+    zone: Europe/Berlin
+    run: ["true"]
+""" + ("    user: root\n" if fleet.USER else "")
+
+
+class Looking(story.Story):
+    def test_what_happens_on_another_node_is_heard_at_once(self):
+        one = self.fleet.node("one")
+        one.init()
+        http = served.by_agent(one)
+        two = self.fleet.join("two", one)
+        fleet.wait_until(lambda: [member["state"] for member in http.parts("/v1/members", "member")] == 2 * ["alive"], 60, "they meet")
+        with http.open("/v1/events") as response:
+            events = served.events(response)
+            self.assertEqual(next(events)[0], "watch")
+            two.add("tick", "--every", "1s", "--node", "two", "--shell", "sleep 0.2; exit 3")
+            self.assertEqual(next(data for name, data in events if name == "job")["job"], "main/tick")
+            late_ms = []
+            while len(late_ms) < fleet.count(1, 60):
+                start = next(data for name, data in events if name == "run" and data["status"] == "open")
+                end = next(data for name, data in events if name == "run" and data["run"] == start["run"])
+                late_ms.append(time.time() * 1000 - end["ended_ms"])
+                self.assertEqual((start["node"], end["node"], end["status"], end["exit_code"]), ("two", "two", "failed", 3))
+            self.report("from the end of a run to its event on another node, at most", round(max(late_ms)), "ms", "<= 100")
+            job, tally = http.ask("/v1/jobs", search="IC", failed=True, node="two", limit=1)["replies"]
+            self.assertEqual((job["job"]["when"], job["job"]["where"], tally["tally"]["match_count"]), ("every 1s", "two", 1))
+            self.assertEqual({queue["node"]: queue["jobs_owned"] for queue in http.parts("/v1/queue", "queue")}, {"one": 0, "two": 1})
+            self.assertEqual(http.parts("/v1/owner", "tally", names="two")[0]["orphan_count"], 1)
+            finding, = http.parts("/v1/status", "status")[0]["findings"]
+            self.assertEqual((finding["matter"], finding["subject"]), ("job", "main/tick"))
+            two.run("drain")
+            next(data for name, data in events if name == "member" and data["name"] == "two" and not data["takes_work"])
+
+
+class Signing(story.Story):
+    def sit(self, node, *options):
+        web = served.by_web(node, *options)
+        self.addCleanup(web.close)
+        return web
+
+    def test_what_is_signed_is_what_was_shown(self):
+        node = self.fleet.first_node()
+        web = self.sit(node)
+        self.assertEqual(web.ask("/person/me")["problem"], "")
+        wrong = web.ask("/person/check", {"text": TEXT.replace("daily", "dayly")})
+        self.assertEqual((wrong["is_fine"], wrong["said"][:8]), (False, "stdin:4:"))
+        self.assertIn("+     zone: Europe/Berlin", web.ask("/person/check", {"text": TEXT, "version": ""})["diff"])
+        self.assertEqual(web.ask("/person/apply", {"text": TEXT, "version": ""})["done"]["added"], ["lab/backup"])
+        self.assertIn("already", web.ask("/person/apply", {"text": TEXT, "version": ""}, 409)["end"]["text"])
+        self.assertEqual(web.parts("/v1/job", "job", job="lab/backup")[0]["when"], "02:30 daily (Berlin)")
+        shown = web.ask("/person/job", job="lab/backup")
+        edit = {"text": shown["text"].replace("30 2 ", "30 4 "), "version": shown["version"]}
+        checked = web.ask("/person/check", edit)
+        self.assertEqual([line.split()[0] for line in checked["diff"].splitlines()], ["-", "+"])
+        self.assertIn("04:30", checked["explanation"])
+        renamed = edit | {"text": edit["text"].replace("backup", "other")}
+        self.assertIn("no job lab/other", web.ask("/person/apply", renamed, 409)["end"]["text"])
+        self.assertEqual(web.ask("/person/apply", edit)["done"]["changed"], ["lab/backup"])
+        self.assertIn("version 2", web.ask("/person/apply", edit | {"text": TEXT}, 409)["end"]["text"])
+
+    def test_orders_are_those_of_the_command_line(self):
+        node = self.fleet.first_node()
+        node.add("slow", "--every", "30d", "--", "sleep", "600")
+        web = self.sit(node)
+        web.ask("/person/pause", {"job": "slow", "for": "2h", "note": "--help; $(halt)"})
+        self.assertEqual(node.ask("show", "slow")["pauses"][0]["note"], "--help; $(halt)")
+        self.assertIn("is paused", web.ask("/person/run", {"job": "slow"}, 409)["end"]["text"])
+        web.ask("/person/resume", {"job": "slow"})
+        with web.open("/v1/events") as response:
+            runs = (data for name, data in served.events(response) if name == "run")
+            web.ask("/person/run", {"job": "slow"})
+            web.ask("/person/cancel", {"run": next(runs)["run"]})
+            self.assertEqual(next(runs)["status"], "cancelled")
+        for path, body, status in (("run", {"job": "--help"}, 400), ("run", {"job": 1}, 400), ("run", "[]", 400),
+                                   ("run", {"job": "slow", "run": "slow"}, 400), ("apply", {"text": TEXT}, 400),
+                                   ("run?job=slow", None, 405), ("job?job=%ff", None, 400), ("rm", {"job": "slow"}, 404),
+                                   ("job?job=none", None, 404)):
+            self.assertTrue(web.ask(f"/person/{path}", body, status)["end"]["text"])
+        self.assertEqual(web.fetch("/person/run", {"job": "slow"}, {"Authorization": None}).status, 401)
+        self.assertIn("none.key", self.sit(node, "--operator", self.fleet.path("none.key")).ask("/person/me")["problem"])
+
+    def test_a_sealed_key_is_asked_for_on_the_terminal_and_only_to_sign(self):
+        node = self.fleet.node("one")
+        self.fleet.environment["KATYDID_PASSPHRASE"] = "correct horse"
+        node.init("--passphrase")
+        del self.fleet.environment["KATYDID_PASSPHRASE"]
+        node.start()
+        terminal, its_end = pty.openpty()
+        web = served.by_web(node, terminal=its_end)
+        for close in (lambda: os.close(terminal), lambda: os.close(its_end), web.close):
+            self.addCleanup(close)
+        self.assertTrue(web.ask("/person/me")["is_sealed"])
+        self.assertTrue(web.ask("/person/check", {"text": TEXT})["is_fine"])
+        body = json.dumps({"text": TEXT, "version": ""})
+        with web.connect() as connection, connection.makefile("rb") as answer:
+            connection.sendall(f"POST /person/apply HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {web.token}\r\n"
+                               f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
+            while b"passphrase" not in os.read(terminal, 1000):
+                pass
+            self.assertIn("passphrase", web.ask("/person/run", {"job": "any"}, 429)["end"]["text"])
+            os.write(terminal, b"correct horse\n")
+            self.assertIn(b" 200 ", answer.readline())
+
+    def test_printed_records_count_once_they_are_posted_and_a_conflict_is_settled(self):
+        node = self.fleet.node("one")
+        node.init()
+        http = served.by_agent(node)
+        first, second = (node.run("apply", "-", "--print-records", stdin=text).stdout for text in (TEXT, TEXT.replace("02:", "03:")))
+        self.assertEqual(http.parts("/v1/jobs", "job"), [])
+        http.ask("/v1/records", first)
+        self.assertIn("meantime", str(http.ask("/v1/records", second, 409)))
+        two = self.fleet.join("two", node, start=False)
+        node.stop()
+        served.by_agent(two).ask("/v1/records", second)
+        http = served.by_agent(node)
+        fleet.wait_until(lambda: [job["conflict_count"] for job in http.parts("/v1/jobs", "job", conflicts=True)] == [1], 60, "they meet")
+        web = self.sit(node)
+        shown = web.ask("/person/job", job="lab/backup")
+        self.assertIn("30 2 ", shown["conflicts"][0]["text"])
+        web.ask("/person/apply", {"text": shown["text"], "version": shown["version"]})
+        self.assertEqual(http.parts("/v1/jobs", "job", conflicts=True), [])
+        for command, is_paused in (("pause", True), ("resume", False), ("run", False)):
+            records = node.run(command, "lab/backup", "--print-records").stdout
+            self.assertEqual(http.ask("/v1/records", records)["replies"][0]["put"]["outcome"], "added")
+            self.assertEqual(http.parts("/v1/jobs", "job")[0]["paused"], is_paused)
+
+
+if __name__ == "__main__":
+    story.main()
