@@ -5,9 +5,10 @@
 #include "proto/codec.h"
 #include "proto/codec_json.h"
 #include "proto/control.pb-c.h"
+#include "proto/meter.h"
 
 static const struct codec_field REQUEST_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_WATCH),
+    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_METRICS),
     CODEC_JOB_TEXT(2, struct control_request, job),
     CODEC_TEXT(3, struct control_request, run, LIMIT_TEXT_SIZE_MAX),
     CODEC_BLOBS(4, struct control_request, records, record_count, CONTROL_RECORD_COUNT_MAX,
@@ -29,6 +30,7 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_TEXT(42, struct control_request, node, LIMIT_TEXT_SIZE_MAX),
     CODEC_JOB_TEXT(43, struct control_request, after),
     CODEC_INSTANT(70, struct control_request, until_ms),
+    CODEC_ANY(60, struct control_request, without_jobs),
 };
 static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct control_request),
                                             .descriptor = &katydid__control__request__descriptor,
@@ -291,6 +293,62 @@ static const struct codec_field TURN_FIELDS[] = {
     CODEC_NAME_OR_EMPTY(33, struct control_turn, group_awaited),
 };
 
+// Other nodes tell their meters too; later builds may have more to count.
+enum { METER_ROW_COUNT_MAX = 64 };
+
+static const struct codec_field OUTCOME_FIELDS[] = {
+    CODEC_NUMBER(1, struct control_count, outcome, LEDGER_DENIED, LEDGER_OK),
+    CODEC_TEXT(2, struct control_count, reason, LIMIT_NAME_SIZE_MAX),
+    CODEC_ANY(3, struct control_count, count),
+};
+static const struct codec_record OUTCOME = {CODEC_ROWS(OUTCOME_FIELDS, struct control_count)};
+
+static const struct codec_field TRAFFIC_FIELDS[] = {
+    CODEC_TEXT(1, struct control_traffic, name, LIMIT_NAME_SIZE_MAX),
+    CODEC_ANY(2, struct control_traffic, sent_bytes),
+    CODEC_ANY(3, struct control_traffic, received_bytes),
+};
+static const struct codec_record TRAFFIC = {CODEC_ROWS(TRAFFIC_FIELDS, struct control_traffic)};
+
+static const struct codec_field METER_FIELDS[] = {
+    CODEC_TEXT(1, struct control_meter, node, LIMIT_NAME_SIZE_MAX),
+    CODEC_NUMBER(2, struct control_meter, state, 0, CONTROL_UNHEARD),
+    CODEC_TEXT(3, struct control_meter, version, LIMIT_NAME_SIZE_MAX),
+    CODEC_ANY(4, struct control_meter, answered),
+    CODEC_ANY(5, struct control_meter, up_ms),
+    CODEC_ANY(6, struct control_meter, takes_work),
+    CODEC_ANY(7, struct control_meter, clock_trusted),
+    CODEC_ANY(8, struct control_meter, clock_offset_ms),
+    CODEC_ANY(9, struct control_meter, members_alive),
+    CODEC_ANY(10, struct control_meter, members_suspect),
+    CODEC_ANY(11, struct control_meter, members_dead),
+    CODEC_ANY(12, struct control_meter, jobs_owned),
+    CODEC_ANY(13, struct control_meter, running),
+    CODEC_ANY(14, struct control_meter, waiting),
+    CODEC_NUMBER(15, struct control_meter, storage, 0, MEMBER_STORAGE_FAILED),
+    CODEC_ANY(16, struct control_meter, storage_bytes),
+    CODEC_ANY(17, struct control_meter, storage_max_bytes),
+    CODEC_ANY(18, struct control_meter, disk_free_bytes),
+    CODEC_ANY(19, struct control_meter, takeovers),
+    CODEC_ANY(20, struct control_meter, rejected),
+    CODEC_PARTS(21, struct control_meter, outcomes, outcome_count, METER_ROW_COUNT_MAX, struct control_count,
+                &OUTCOME),
+    CODEC_NUMBERS(22, struct control_meter, late_counts, late_bucket_count, METER_BUCKET_COUNT, 0, 0),
+    CODEC_ANY(23, struct control_meter, late_sum_ms),
+    CODEC_PARTS(24, struct control_meter, traffic, traffic_count, METER_ROW_COUNT_MAX, struct control_traffic,
+                &TRAFFIC),
+};
+
+static const struct codec_field STANDING_FIELDS[] = {
+    CODEC_JOB_TEXT(1, struct control_standing, job),
+    CODEC_ANY(2, struct control_standing, paused),
+    CODEC_ANY(3, struct control_standing, known),
+    CODEC_ANY(4, struct control_standing, failing),
+    CODEC_INSTANT(5, struct control_standing, last_success_ms),
+    CODEC_INSTANT(6, struct control_standing, last_failure_ms),
+    CODEC_NUMBER(7, struct control_standing, last_failure, 0, LEDGER_OK),
+};
+
 #define PART(member, rows, type, reader, writer)                                                             \
     {                                                                                                        \
         offsetof(Katydid__Control__Reply, member),                                                           \
@@ -318,6 +376,8 @@ static const struct {
     [CONTROL_REPLY_TURN] = PART(turn, TURN_FIELDS, struct control_turn, NULL, NULL),
     [CONTROL_REPLY_TALLY] = PART(tally, TALLY_FIELDS, struct control_tally, NULL, NULL),
     [CONTROL_REPLY_WATCH] = PART(watch, WATCH_FIELDS, struct control_watch, NULL, NULL),
+    [CONTROL_REPLY_METER] = PART(meter, METER_FIELDS, struct control_meter, NULL, NULL),
+    [CONTROL_REPLY_STANDING] = PART(standing, STANDING_FIELDS, struct control_standing, NULL, NULL),
 };
 
 // ---- a reply ----
@@ -441,6 +501,7 @@ bool control_is_for_guests(enum control_request_kind kind)
     case CONTROL_SIGNED:
     case CONTROL_INVITES:
     case CONTROL_QUEUE:
+    case CONTROL_METRICS:
     case CONTROL_LOOK:
     case CONTROL_WATCH:
     case CONTROL_STORY:

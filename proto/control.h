@@ -59,6 +59,7 @@ enum control_request_kind {
     CONTROL_STORY,
     // Never ends: reply.watch at once, then reply.run, reply.member and reply.job as things happen anywhere
     CONTROL_WATCH,
+    CONTROL_METRICS, // reply.meter for each node; then, unless `without_jobs`, reply.standing for each job
 };
 
 // Does it only read, or change nothing but by records that somebody has signed? All else is done in the name
@@ -80,6 +81,7 @@ struct control_request {
     uint64_t from_number;
     const char *search, *node, *after; // may be NULL
     bool conflicts;
+    bool without_jobs;
 };
 
 enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNHEARD };
@@ -309,6 +311,49 @@ struct control_turn { // a run in the queue of a node
     char group_awaited[NAME_ROOM]; // nothing is granted until this node has answered; "": none
 };
 
+struct control_count { // see proto/meter.h
+    enum ledger_status outcome;
+    const char *reason;
+    uint64_t count;
+};
+
+struct control_traffic {
+    const char *name; // of a class
+    uint64_t sent_bytes, received_bytes;
+};
+
+struct control_meter { // of one node; what is counted, since its network process began
+    const char *node;
+    enum control_state state; // as the node that was asked sees it
+    const char *version;
+    bool answered; // else nothing more is known: it is away, slow, or of an older build
+    bool takes_work, clock_trusted;
+    uint64_t up_ms;
+    int64_t clock_offset_ms; // from the middle of the others
+    uint32_t members_alive, members_suspect, members_dead;
+    uint32_t jobs_owned, running, waiting;
+    enum member_storage storage;
+    uint64_t storage_bytes, storage_max_bytes, disk_free_bytes; // all 0: its disk has not said
+    uint64_t takeovers, rejected;
+    const struct control_count *outcomes; // those that there were
+    size_t outcome_count;
+    const uint64_t *late_counts; // by meter_bounds_ms
+    size_t late_bucket_count;
+    uint64_t late_sum_ms;
+    const struct control_traffic *traffic;
+    size_t traffic_count;
+};
+
+struct control_standing { // how a job fares; times as in node/core/cause/health.h
+    const char *job;
+    bool paused;
+    bool known;              // some node that keeps its records has told the following
+    uint32_t failing;        // 0 or 1; of a job that each node sees to, on how many
+    int64_t last_success_ms; // of such a job, on the node where that is longest ago
+    int64_t last_failure_ms;
+    enum ledger_status last_failure;
+};
+
 enum control_reply_kind {
     CONTROL_REPLY_END = 1, // only `last`, exit_status, text
     CONTROL_REPLY_STATUS,
@@ -325,8 +370,10 @@ enum control_reply_kind {
     CONTROL_REPLY_TURN,
     CONTROL_REPLY_TALLY,
     CONTROL_REPLY_WATCH,
+    CONTROL_REPLY_METER,
+    CONTROL_REPLY_STANDING,
 };
-enum { CONTROL_REPLY_KIND_MAX = CONTROL_REPLY_WATCH };
+enum { CONTROL_REPLY_KIND_MAX = CONTROL_REPLY_STANDING };
 
 struct control_reply {
     enum control_reply_kind kind;
@@ -352,6 +399,8 @@ struct control_reply {
         struct control_turn turn;
         struct control_tally tally;
         struct control_watch watch;
+        struct control_meter meter;
+        struct control_standing standing;
     } is;
 };
 

@@ -201,6 +201,10 @@ enum {
 #define MESSAGE_WATCH_NUMBER UINT64_MAX
 #define MESSAGE_WATCH_JOB    "-"
 
+// With one of these as its `from`, MESSAGE_ASK_QUEUE asks for a page of metrics instead: of the jobs after
+// `job`, or of none. Older builds tell their queue; for a kind they do not know they would drop the link.
+enum { MESSAGE_FROM_METRICS = 60, MESSAGE_FROM_METER };
+
 struct message_ask {
     uint64_t number; // the asker's
     uint8_t kind;    // enum effect_query_kind, or MESSAGE_ASK_...

@@ -439,7 +439,8 @@ static void row_read(struct core *core, uint64_t query, const struct event_row *
         load_row(core, row);
     else if (!anti_entropy_row(&core->ledger, query, row) && !takeover_row(&core->takeovers, query, row) &&
              !ask_row(&core->intake, query, row) && !run_events_row(&core->schedule, query, row) &&
-             !self_pause_row(&core->schedule, query, row) && !bulletin_row(&core->schedule, query, row))
+             !self_pause_row(&core->schedule, query, row) && !bulletin_row(&core->schedule, query, row) &&
+             !readout_row(&core->intake, query, row))
         api_row(&core->api, query, row, &core->self.id);
 }
 
@@ -449,7 +450,8 @@ static void rows_read(struct core *core, uint64_t query, bool failed, bool more)
         if (!anti_entropy_rows_done(&core->ledger, query, more) &&
             !takeover_rows_done(&core->takeovers, query) && !ask_rows_done(&core->intake, query, failed) &&
             !run_events_rows_done(&core->schedule, query, more) &&
-            !self_pause_rows_done(&core->schedule, query) && !bulletin_rows_done(&core->schedule, query))
+            !self_pause_rows_done(&core->schedule, query) && !bulletin_rows_done(&core->schedule, query) &&
+            !readout_rows_done(&core->intake, query))
             api_rows_done(&core->api, query, failed);
         return;
     }

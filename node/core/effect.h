@@ -73,6 +73,9 @@ enum effect_query_kind {
     EFFECT_QUERY_DIGESTS,  // of the same, a struct message_windows in one row
     EFFECT_QUERY_RECORDS,  // those of the ledger records `ids` that are here, as they are named: one row each
     EFFECT_QUERY_MISSING,  // the ids of those that are not, in one row
+    EFFECT_QUERY_ENDS,     // of `job` for any node or `target`, up to until_ms: the newest that was ok, and
+                           // `limit` that went wrong
+    EFFECT_QUERY_SPACE, // one row of three u64: the size of the database, its bound, what is free on its disk
 };
 
 struct effect_query {
@@ -82,6 +85,7 @@ struct effect_query {
     char run_prefix[2 * RUN_ID_SIZE + 1]; // lower-case hex
     struct run_id run;
     struct hash cause;
+    struct node_id target;
     struct bytes ids; // RECORDS, MISSING: of HASH_SIZE bytes each
     uint32_t from;
     int64_t since_ms, until_ms; // 0: no bound; until_ms of IDS, DIGESTS: windows are counted back from it

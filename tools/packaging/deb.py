@@ -46,7 +46,7 @@ def add_documents(work, release, top):
     (folder / "changelog").write_text(
         f"katydid ({release.version}) unstable; urgency=medium\n\n  * The tree as it was at this time.\n\n"
         f" -- {release.maintainer}  {email.utils.format_datetime(release.time)}\n")
-    for path in [*folder.iterdir(), *top.glob("usr/share/man/man1/*")]:
+    for path in [*filter(os.path.isfile, folder.iterdir()), *top.glob("usr/share/man/man1/*")]:
         compress(path)
     (folder / "copyright").write_text(COPYRIGHT.format(year=release.time.year) + contents.libraries_text(work))
     (top / "usr/share/lintian/overrides").mkdir(parents=True)

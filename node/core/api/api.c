@@ -42,6 +42,7 @@ static const struct {
     [CONTROL_LEAVE] = {api_leave, NULL},
     [CONTROL_REJOIN] = {api_rejoin, NULL},
     [CONTROL_QUEUE] = {api_queue, api_queue_done},
+    [CONTROL_METRICS] = {api_metrics, NULL},
     [CONTROL_BACKUP] = {api_backup, api_backup_done},
     [CONTROL_LOOK] = {api_look, api_look_done},
     [CONTROL_WATCH] = {api_watch, NULL},
@@ -152,15 +153,17 @@ void api_rows_done(struct api *api, uint64_t query, bool failed)
 void api_tick(struct api *api)
 {
     static api_go_on *const MORE[ANSWER_STAGE_COUNT] = {
-        [ANSWER_WAITING] = api_look_again,  [ANSWER_POLLING] = api_logs_more,
-        [ANSWER_DRAINING] = api_drain_more, [ANSWER_REJOINING] = api_rejoin_more,
-        [ANSWER_MEETING] = api_leave_met,   [ANSWER_HANDING_OVER] = api_leave_handed_over,
-        [ANSWER_LEAVING] = api_leave_more,  [ANSWER_LISTING] = api_list_more,
-        [ANSWER_PAGING] = api_window_more,
+        [ANSWER_WAITING] = api_look_again,   [ANSWER_POLLING] = api_logs_more,
+        [ANSWER_DRAINING] = api_drain_more,  [ANSWER_REJOINING] = api_rejoin_more,
+        [ANSWER_MEETING] = api_leave_met,    [ANSWER_HANDING_OVER] = api_leave_handed_over,
+        [ANSWER_LEAVING] = api_leave_more,   [ANSWER_LISTING] = api_list_more,
+        [ANSWER_PAGING] = api_window_more,   [ANSWER_METERING] = api_metrics_more,
+        [ANSWER_METERED] = api_metrics_list,
     };
     for (size_t i = api->answers->count; i-- > 0;) {
         struct answer *answer = api->answers->items[i];
-        if (!answer->poll_ms || api->self->now_ms < answer->poll_ms || answer->query)
+        if (!answer->poll_ms || api->self->now_ms < answer->poll_ms ||
+            (answer->query && answer->stage != ANSWER_METERING))
             continue;
         answer->poll_ms = 0;
         if (MORE[answer->stage])

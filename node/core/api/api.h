@@ -158,6 +158,14 @@ void api_watch_told(struct api *api, const struct message_list *notes, const str
 void api_watch_tick(struct api *api);                  // at the end of every step
 uint64_t api_watch_deadline_ms(const struct api *api); // UINT64_MAX: nothing waits to be told
 
+// api_metrics.c
+void api_metrics(struct api *api, uint64_t client, const struct control_request *request);
+void api_metrics_more(struct api *api, struct answer *answer);
+// A page of intake/readout.h. False: that was not the question.
+bool api_metrics_told(struct api *api, uint64_t query, const struct message_list *page,
+                      const struct node_id *from);
+void api_metrics_list(struct api *api, struct answer *answer);
+
 // api_why.c
 void api_why(struct api *api, uint64_t client, const struct control_request *request);
 void api_why_row(struct answer *answer, const struct event_row *row); // a line of the story

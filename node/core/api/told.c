@@ -95,8 +95,9 @@ bool told_received(struct api *api, const struct node_id *from, struct bytes bod
         api_watch_told(api, &told.envelopes, from);
     if (at != SIZE_MAX) {
         struct telling telling = {api, told.number, from};
-        bool is_queue = api_queue_told(api, told.number, &told.envelopes, from);
-        for (size_t i = 0; !is_queue && i < told.envelopes.count; i++)
+        bool is_one_message = api_queue_told(api, told.number, &told.envelopes, from) ||
+                              api_metrics_told(api, told.number, &told.envelopes, from);
+        for (size_t i = 0; !is_one_message && i < told.envelopes.count; i++)
             if (!ledger_receive_read(api->self, told.envelopes.items[i], told_row, &telling))
                 api->self->rejected++;
         for (size_t i = 0; i < told.story_count; i++)
@@ -108,7 +109,7 @@ bool told_received(struct api *api, const struct node_id *from, struct bytes bod
                 api_latest(api, told.number, &told.latest[i]);
         for (size_t i = 0; i < told.away_count; i++)
             take_away(api, told.number, &told.away[i]);
-        if ((told.done || is_queue) && (at = find_peer(api, told.number, from)) != SIZE_MAX)
+        if ((told.done || is_one_message) && (at = find_peer(api, told.number, from)) != SIZE_MAX)
             one_less(api, at, false);
     }
     arena_deinit(&arena);

@@ -32,6 +32,7 @@ struct health_report {
 
 struct health_reading { // of the disk, under way
     uint64_t query;
+    bool is_recall;
     char job[NAME_JOB_ROOM];
 };
 

@@ -27,6 +27,8 @@ static void answer_free(struct answer *answer)
     free(answer->segments);
     free(answer->unreachable);
     free(answer->live);
+    free(answer->metering.sources);
+    free(answer->metering.standings);
     if (answer->list) {
         heap_deinit(&answer->list->soonest);
         free(answer->list->owners);

@@ -34,6 +34,8 @@ enum answer_stage {
     ANSWER_MEETING,      // somebody who can be told that this node leaves
     ANSWER_HANDING_OVER, // until others have what it keeps
     ANSWER_LEAVING,      // until the word of it has spread
+    ANSWER_METERING,     // nodes are asked for their metrics, some in each step
+    ANSWER_METERED,      // what they told is listed, likewise
     ANSWER_STAGE_COUNT,
 };
 
@@ -47,6 +49,30 @@ struct answer_list {            // which jobs are wanted, and how far the search
     struct heap soonest; // with at_ms: the indexes of the jobs that match and were not told yet
     struct control_tally tally;
     uint32_t told_count;
+};
+
+struct answer_source { // of metrics
+    struct node_id node;
+    uint64_t ask_ms;           // monotonic; UINT64_MAX: it is not to be asked
+    char after[NAME_JOB_ROOM]; // it has told of the jobs up to this one
+    bool has_answered;         // to the end
+};
+
+struct answer_standing { // what they have told of a job
+    int64_t good_ms, bad_ms;
+    uint32_t tag; // of its name; 0: nothing
+    uint16_t failing_count;
+    uint8_t status; // enum ledger_status, of what went wrong last
+};
+
+struct answer_metering {
+    struct answer_source *sources; // owned
+    size_t source_count, source_capacity;
+    size_t turn;                       // the source that is asked next
+    struct answer_standing *standings; // owned, by the index of the job
+    size_t standing_count;
+    uint64_t end_ms; // monotonic: nobody is asked or waited for any longer
+    bool has_jobs;
 };
 
 struct answer {
@@ -83,6 +109,7 @@ struct answer {
     uint64_t ticket;          // STORING: the last write it waits for
     struct control_put *puts; // owned; texts are owned copies
     size_t put_count;
+    struct answer_metering metering;
     struct answer_list *list; // owned; of JOBS, and of OWNER without a job
 };
 

@@ -52,6 +52,7 @@ void inbox_datagram(struct core *core, const struct address *from, struct bytes 
     struct buffer out = {0};
     if (fleet_is_out(&core->fleet))
         return;
+    core->self.meter.received_bytes[METER_MEMBERSHIP] += packet.size;
     if (packet.size && packet.data[0] == BEACON_KIND) {
         discovery_heard(core, from, packet);
         return;
@@ -336,6 +337,7 @@ static bool called(struct core *core, struct link *link, const struct stream_eve
 // False: the link is to be given up.
 static bool take_message(struct core *core, struct link *link, uint8_t type, struct bytes body)
 {
+    core->self.meter.received_bytes[meter_class_of(type)] += body.size;
     if (is_question(type) && (link->requests.size || has_to_wait(core, link, type))) {
         links_enqueue(&link->requests, type, body);
         return link->requests.size <= INBOX_WAITING_SIZE_MAX;

@@ -190,6 +190,25 @@ size_t ask_look(struct intake *intake, struct answer *answer, const struct job *
     return ask_all(intake, answer, &ask, nodes, count);
 }
 
+bool ask_readout(struct intake *intake, const struct answer *answer, const struct node_id *node,
+                 const char *after)
+{
+    struct answers *answers = intake->answers;
+    struct message_ask ask = {.number = answer->query,
+                              .kind = MESSAGE_ASK_QUEUE,
+                              .from = after ? MESSAGE_FROM_METRICS : MESSAGE_FROM_METER,
+                              .limit = 1};
+    struct buffer body = {0};
+    snprintf(ask.job, sizeof ask.job, "%s", after ? after : "");
+    message_ask_encode(&ask, &body);
+    bool is_sent = links_send(intake->net, node, MESSAGE_ASK, buffer_view(&body));
+    if (is_sent)
+        *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) =
+            (struct ask_peer){ask.number, *node};
+    buffer_deinit(&body);
+    return is_sent;
+}
+
 // --- answering others ---
 
 static void tell(struct intake *intake, const struct ask_question *question, struct message_told *told)
@@ -294,6 +313,17 @@ static void tell_queue(struct intake *intake, const struct node_id *to, const st
     question_deinit(&question);
 }
 
+static void tell_readout(struct intake *intake, const struct node_id *to, const struct message_ask *ask)
+{
+    const struct ask_question question = {.from = *to, .number = ask->number};
+    struct readout_page page;
+    readout_page(intake, ask->from == MESSAGE_FROM_METRICS ? ask->job : NULL, &page);
+    struct bytes items[] = {buffer_view(&page.jobs), buffer_view(&page.meter)};
+    tell(intake, &question,
+         &(struct message_told){.done = true, .envelopes = {items, page.meter.size ? 2 : 1}});
+    readout_page_deinit(&page);
+}
+
 bool ask_received(struct intake *intake, const struct node_id *from, struct bytes body)
 {
     struct message_ask ask;
@@ -302,6 +332,11 @@ bool ask_received(struct intake *intake, const struct node_id *from, struct byte
     if (ask.number == MESSAGE_WATCH_NUMBER) {
         watch_lease(&intake->answers->watch, from,
                     intake->self->now_ms + MIN_OF(ask.limit, (uint32_t)WATCH_LEASE_MS));
+        return true;
+    }
+    if (ask.kind == MESSAGE_ASK_QUEUE &&
+        (ask.from == MESSAGE_FROM_METRICS || ask.from == MESSAGE_FROM_METER)) {
+        tell_readout(intake, from, &ask);
         return true;
     }
     if (ask.kind >= MESSAGE_ASK_QUEUE) {

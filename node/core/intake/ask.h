@@ -50,6 +50,10 @@ size_t ask_queues(struct intake *intake, struct answer *answer, const struct nod
 size_t ask_look(struct intake *intake, struct answer *answer, const struct job *job,
                 const struct node_id *nodes, size_t count);
 
+// Asks one node for a page, as readout_page gives it. False: it cannot be asked.
+bool ask_readout(struct intake *intake, const struct answer *answer, const struct node_id *node,
+                 const char *after);
+
 // A question of another node; false: malformed.
 bool ask_received(struct intake *intake, const struct node_id *from, struct bytes body);
 bool ask_is_busy(const struct intake *intake, const struct node_id *from); // with questions of that node

@@ -7,6 +7,7 @@
 #define NODE_CORE_INTAKE_INTAKE_H
 
 #include "node/core/intake/past.h"
+#include "node/core/intake/readout.h"
 #include "node/core/self/intake_outcome.h"
 #include "proto/bytes.h"
 
@@ -34,6 +35,7 @@ struct intake {
     struct schedule *schedule;
     struct takeovers *takeovers;
     struct past past;
+    struct readout readout;
     struct ask_question *questions; // owned
     size_t question_count, question_capacity;
 };

@@ -67,6 +67,7 @@ struct jobs_stall {            // see schedule/stall.h
     int64_t since_ms;                            // wall: this node saw it stand still
     int64_t write_ms;                            // wall: what passed by is written then
     int64_t stretch_ms[LIMIT_TRIGGER_COUNT_MAX]; // first due time of the verdict written; 0: none yet
+    uint64_t counted[LIMIT_TRIGGER_COUNT_MAX];   // due times of it that the meter has
 };
 
 enum { JOBS_ASKED_MAX = 16 };
@@ -101,12 +102,13 @@ struct jobs_last {  // how it went last
     enum ledger_status status;
 };
 
-struct jobs_health {         // see cause/health.h
-    int64_t bad_ms, good_ms; // 0: nothing is known to have gone wrong, or well
-    uint8_t status;          // enum ledger_status, of what went wrong last
-    uint8_t wait_s;          // until that is said: more may be on its way
-    bool is_unsaid;          // it has changed since channels were told
-    bool is_asked, is_read;  // what the disk knows of it
+struct jobs_health {                // see cause/health.h
+    int64_t bad_ms, good_ms;        // 0: nothing is known to have gone wrong, or well
+    uint8_t status;                 // enum ledger_status, of what went wrong last
+    uint8_t wait_s;                 // until that is said: more may be on its way
+    bool is_unsaid;                 // it has changed since channels were told
+    bool is_asked, is_read;         // what the disk knows of it
+    bool is_recalling, is_recalled; // the same of its last ends alone, for metrics
 };
 
 struct job {          // small fields stand together, in eights of bytes

@@ -119,8 +119,10 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
         ret_rank->nodes[i] = *first.items[i].place.id;
 }
 
-// Who has place k of n finds somebody before it after n / k draws: ln n on average.
-static bool is_beaten(struct jobs *jobs, const struct job *job, const struct owner_view_node *node)
+// Who has place k of n finds somebody before it after n / k draws: ln n on average. By `count` others, of
+// no worse a class than `worst`.
+static bool is_beaten(struct jobs *jobs, const struct job *job, const struct owner_view_node *node,
+                      size_t count, enum owner_class worst)
 {
     const struct owner_view *view = owner_view_get(jobs);
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
@@ -133,10 +135,10 @@ static bool is_beaten(struct jobs *jobs, const struct job *job, const struct own
     for (size_t i = 0; i < view->count; i++) {
         struct candidate other = candidate_of(job, &reach, &view->nodes[i]);
         jobs->self->effort.scores++;
-        if (other.class > MIN_OF(own.class, CLASS_UNSURE))
+        if (other.class > MIN_OF(own.class, worst))
             continue;
         other.place = rendezvous_draw(&key, &view->nodes[i].rank);
-        if (comes_before(&other, &own))
+        if (comes_before(&other, &own) && --count == 0)
             return true;
     }
     return false;
@@ -144,14 +146,19 @@ static bool is_beaten(struct jobs *jobs, const struct job *job, const struct own
 
 bool owner_is_another(struct jobs *jobs, const struct job *job)
 {
-    return is_beaten(jobs, job, owner_view_get(jobs)->own);
+    return is_beaten(jobs, job, owner_view_get(jobs)->own, 1, CLASS_UNSURE);
+}
+
+bool owner_is_keeper(struct jobs *jobs, const struct job *job)
+{
+    return !is_beaten(jobs, job, owner_view_get(jobs)->own, OWNER_KEEPER_COUNT, CLASS_FORGETFUL);
 }
 
 bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_node *node)
 {
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
     jobs->self->effort.scores++;
-    return owner_may_run(job, &reach, node) && (job->is_each || !is_beaten(jobs, job, node));
+    return owner_may_run(job, &reach, node) && (job->is_each || !is_beaten(jobs, job, node, 1, CLASS_UNSURE));
 }
 
 bool owner_may_keep(const struct jobs *jobs, const struct job *job, const struct node_id *id)

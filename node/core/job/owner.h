@@ -49,6 +49,7 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
                 struct owner_rank *ret_rank);
 // Does a node that may run the job come before this one? Much cheaper than all of the order.
 bool owner_is_another(struct jobs *jobs, const struct job *job);
+bool owner_is_keeper(struct jobs *jobs, const struct job *job); // this node; a no comes as quickly
 // Is it for this node of the view to see to the job? As cheap.
 bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_node *node);
 // May this node of the view run the job now?

@@ -176,10 +176,16 @@ static void begin(struct takeovers *takeovers, struct job *job)
     takeover_write_promise(takeovers, job);
 }
 
+static void note_previous(const struct takeovers *takeovers, struct job *job, const struct node_id *previous)
+{
+    job->tenure.was_elsewhere |= !node_id_is_zero(previous) && !node_id_equal(previous, &takeovers->self->id);
+}
+
 void takeover_start(struct takeovers *takeovers, struct job *job)
 {
     assert(job->row && !job->is_each && job->tenure.role != TENURE_OWNER);
     struct node_id previous = job->tenure.promised.node;
+    note_previous(takeovers, job, &previous);
     if (job->tenure.is_told)
         takeover_drop(takeovers, job);
     begin(takeovers, job);
@@ -200,6 +206,8 @@ static void tell(struct takeovers *takeovers, const struct job *job)
 
 static void complete(struct takeovers *takeovers, struct job *job)
 {
+    takeovers->self->meter.takeovers += job->tenure.was_elsewhere && !job->anew;
+    job->tenure.was_elsewhere = false;
     tenure_complete(&job->tenure);
     provisional_write_job(takeovers->ledger, job->name);
     tell(takeovers, job);
@@ -458,6 +466,7 @@ static void merge(struct takeovers *takeovers, struct job *job, const struct mes
     }
     for (size_t i = 0; i < taken->running_count; i++)
         known_mark_running(&job->known, &taken->running[i], &job->tenure.epoch);
+    note_previous(takeovers, job, &taken->previous_owner);
     // Executors may have filled the list.
     ask_up_to(takeovers, job, &taken->previous_owner, JOBS_ASKED_MAX + count_executors_asked(job));
 }

@@ -75,9 +75,17 @@ void ledger_writer_note_result(struct job *job, const struct ledger_result *resu
     }
 }
 
+// For a whole no command ran; its parts are counted where they end.
+static void count_result(struct ledger *ledger, const struct ledger_result *result)
+{
+    if (!jobs_is_whole(jobs_find(ledger->jobs, result->occurrence.job), &result->occurrence.target))
+        *meter_outcome(&ledger->self->meter, result->status, result->reason) += result->count;
+}
+
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result)
 {
     assert(result->count > 0 && result->status != LEDGER_OPEN);
+    count_result(ledger, result);
     struct ledger_result *kept =
         APPEND(ledger->writer.results, ledger->writer.result_count, ledger->writer.result_capacity);
     // It was started when the clock was ahead, and ended when time had fallen back.
@@ -93,6 +101,7 @@ void ledger_writer_write_result(struct ledger *ledger, const struct ledger_resul
 void ledger_writer_write_verdict(struct ledger *ledger, const struct ledger_verdict *verdict)
 {
     assert(verdict->count > 0 && verdict->status != LEDGER_OPEN && verdict->status != LEDGER_OK);
+    *meter_outcome(&ledger->self->meter, verdict->status, verdict->reason) += verdict->count;
     struct ledger_verdict *kept =
         APPEND(ledger->writer.verdicts, ledger->writer.verdict_count, ledger->writer.verdict_capacity);
     *kept = *verdict;

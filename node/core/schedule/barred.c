@@ -24,6 +24,8 @@ static void write_stretch(struct schedule *schedule, struct job *job, struct job
         .reason = barred->reason,
         .at_ms = schedule->self->wall_ms};
     ledger_writer_write_verdict(schedule->ledger, &verdict);
+    // The meter has had what was written before.
+    *meter_outcome(&schedule->self->meter, verdict.status, verdict.reason) -= barred->written;
     watch_verdict(&schedule->answers->watch, job, &verdict);
     barred->written = barred->count;
     slot->decided_ms = MAX_OF(slot->decided_ms, barred->last_ms);

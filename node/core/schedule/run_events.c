@@ -236,12 +236,25 @@ static void denied(struct schedule *schedule, struct run *run, const struct fram
     finish_if_over(schedule, run);
 }
 
+// What a take-over or a night without power has cost is lateness; the wait before another attempt is not.
+static void note_start(struct schedule *schedule, struct run *run, int64_t started_ms)
+{
+    const struct job *job = job_of(schedule, run);
+    bool is_first = job && job->row && run->attempt == 1;
+    run->started_ms = started_ms;
+    if (started_ms && run->ready_ms) // else an earlier process asked for it
+        meter_start(&schedule->self->meter,
+                    run->started_ms -
+                        (is_first ? start_time_first_ms(schedule->jobs, job, &run->key, run->ready_ms)
+                                  : run->ready_ms));
+}
+
 static void started(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
     if (run->state != RUN_STARTING)
         return;
     run->state = RUN_RUNNING;
-    run->started_ms = frame->started_ms;
+    note_start(schedule, run, frame->started_ms);
     watch_result(&schedule->answers->watch, job_of(schedule, run),
                  &(struct ledger_result){.occurrence = known_occurrence(run->job, run->life, &run->key),
                                          .run = run->id,
@@ -258,7 +271,7 @@ static void ended(struct schedule *schedule, struct run *run, const struct frame
     if (run->state == RUN_ENDED)
         return;
     if (!run->started_ms)
-        run->started_ms = frame->started_ms;
+        note_start(schedule, run, frame->started_ms);
     run->output_ended |= run->state == RUN_STARTING; // its command never ran: there is no pipe to wait for
     note_end(schedule, run, frame);
     finish_if_over(schedule, run);

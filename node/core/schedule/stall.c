@@ -142,7 +142,11 @@ static void settle(struct schedule *schedule, struct job *job, struct jobs_slot 
     if (!*stretch_ms)
         *stretch_ms = first_ms;
     slot->decided_ms = *stretch_ms - 1; // the whole stretch anew
+    uint64_t *counter = meter_outcome(&schedule->self->meter, shape.status, shape.reason), before = *counter;
     (void)schedule_settle_slot(schedule, job, slot, until_ms, &shape);
+    uint64_t *counted = &job->stall->counted[slot->trigger];
+    *counter -= MIN_OF(*counter - before, *counted);
+    *counted += *counter - before;
 }
 
 static void settle_now(struct schedule *schedule, struct job *job)

@@ -19,6 +19,7 @@
 #include "proto/ids.h"
 #include "proto/limits.h"
 #include "proto/member.h"
+#include "proto/meter.h"
 #include "proto/name.h"
 
 struct self {
@@ -61,6 +62,7 @@ struct self {
     struct event_set events; // that were emitted and have not expired (cause/emissions.h)
     struct zones zones;
 
+    struct meter meter;
     struct outbox outbox;
     uint64_t last_query;     // the last query number given
     uint64_t rejected;       // records and packets refused since start

@@ -62,6 +62,7 @@ static void call(struct net *net, const struct address *address, bool is_lonely)
     const struct beacon beacon = {net->self->id, is_lonely};
     random_fill(&net->self->random, &nonce, sizeof nonce);
     beacon_seal(&beacon, net->discovery.key, &nonce, &packet);
+    net->self->meter.sent_bytes[METER_MEMBERSHIP] += packet.size;
     outbox_datagram(&net->self->outbox, address, buffer_view(&packet));
     buffer_deinit(&packet);
 }

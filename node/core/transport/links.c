@@ -213,6 +213,7 @@ static bool send(struct net *net, struct link *link, const struct node_id *node,
         link = open_link(net, node);
     if (!link || body.size > LIMIT_STREAM_FRAME_SIZE_MAX)
         return false;
+    net->self->meter.sent_bytes[meter_class_of((uint8_t)type)] += body.size;
     if (link->is_open) {
         int outcome = stream_send(&link->stream, (uint8_t)type, body);
         assert(outcome == 0 || outcome == STREAM_EXHAUSTED);

@@ -104,8 +104,10 @@ bool peers_follow(struct net *net)
 
 void peers_send_packet(struct net *net, const struct address *to, const struct buffer *packet)
 {
-    if (packet->size)
+    if (packet->size) {
         outbox_datagram(&net->self->outbox, to, buffer_view(packet));
+        net->self->meter.sent_bytes[METER_MEMBERSHIP] += packet->size;
+    }
 }
 
 // A peer that lacks our keys record cannot answer a question. Who we are is told over a stream: opening one

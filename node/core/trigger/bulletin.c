@@ -22,6 +22,7 @@
 
 enum {
     READ_COUNT = 16,           // due times of a job
+    RECALL_COUNT = 4,          // what went wrong last may be tried again
     READ_CHANNEL_COUNT = 2048, // of a channel
     READ_CHANNEL_MS = NEWS_REMINDER_MS + 3600 * 1000,
 };
@@ -43,6 +44,17 @@ static bool can_speak(const struct job *job)
 
 // --- the disk ---
 
+static void begin_reading(struct schedule *schedule, const struct effect_query *query)
+{
+    struct health *health = &schedule->causes->health;
+    struct health_reading *reading =
+        APPEND(health->readings, health->reading_count, health->reading_capacity);
+    reading->query = query->query;
+    reading->is_recall = query->kind == EFFECT_QUERY_ENDS;
+    snprintf(reading->job, sizeof reading->job, "%s", query->job);
+    outbox_query(&schedule->self->outbox, query);
+}
+
 static void read_disk(struct schedule *schedule, struct job *job)
 {
     struct health *health = &schedule->causes->health;
@@ -56,11 +68,7 @@ static void read_disk(struct schedule *schedule, struct job *job)
         .since_ms = job->is_channel ? MAX_OF(schedule->self->wall_ms - READ_CHANNEL_MS, 0) : 0,
         .until_ms = schedule->self->wall_ms,
         .limit = job->is_channel ? READ_CHANNEL_COUNT : READ_COUNT};
-    struct health_reading *reading =
-        APPEND(health->readings, health->reading_count, health->reading_capacity);
-    reading->query = query.query;
-    snprintf(reading->job, sizeof reading->job, "%s", job->name);
-    outbox_query(&schedule->self->outbox, &query);
+    begin_reading(schedule, &query);
 }
 
 static struct health_reading *find_reading(const struct health *health, uint64_t query)
@@ -81,8 +89,8 @@ bool bulletin_row(struct schedule *schedule, uint64_t query, const struct event_
     health_note(schedule->causes, row);
     const struct ledger_result *result = &row->is.result;
     struct news news;
-    if (job->is_channel && row->kind == EVENT_ROW_RESULT && result->status == LEDGER_OK &&
-        result->count == 1 && result->occurrence.life == job->life &&
+    if (job->is_channel && !reading->is_recall && row->kind == EVENT_ROW_RESULT &&
+        result->status == LEDGER_OK && result->count == 1 && result->occurrence.life == job->life &&
         news_decode(&result->occurrence.cause, &news))
         known_result(&job->known, result, &row->signer);
     return true;
@@ -95,7 +103,9 @@ bool bulletin_rows_done(struct schedule *schedule, uint64_t query)
     if (!reading)
         return false;
     struct job *job = jobs_find(schedule->jobs, reading->job);
-    if (job)
+    if (job && reading->is_recall)
+        job->health.is_recalled = job->health.is_recalling;
+    else if (job)
         job->health.is_read = job->health.is_asked;
     SORTED_REMOVE(health->readings, health->reading_count, (size_t)(reading - health->readings));
     return true;
@@ -175,6 +185,23 @@ static void note_blocked(const struct schedule *schedule, struct job *job)
             due_ms <= schedule->self->wall_ms)
             health_note_bad(job, LEDGER_BLOCKED, due_ms);
     }
+}
+
+bool bulletin_recall(struct schedule *schedule, struct job *job)
+{
+    struct jobs_health *own = &job->health;
+    if (own->is_recalled && sees_to(job))
+        note_blocked(schedule, job);
+    if (own->is_recalling || schedule->causes->health.reading_count >= HEALTH_READING_COUNT_MAX)
+        return own->is_recalled;
+    own->is_recalling = true;
+    begin_reading(schedule, &(struct effect_query){.query = ++schedule->self->last_query,
+                                                   .kind = EFFECT_QUERY_ENDS,
+                                                   .job = job->name,
+                                                   .target = jobs_target(schedule->jobs, job),
+                                                   .until_ms = schedule->self->wall_ms,
+                                                   .limit = RECALL_COUNT});
+    return false;
 }
 
 void bulletin_keep_job(struct schedule *schedule, struct job *job)

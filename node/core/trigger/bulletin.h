@@ -20,6 +20,9 @@ void bulletin_keep_house(struct schedule *schedule);
 void bulletin_keep_job(struct schedule *schedule, struct job *job);
 void bulletin_send(struct schedule *schedule);
 
+// Does job->health have the last success and failure that the disk has, however long ago? Else it is read.
+bool bulletin_recall(struct schedule *schedule, struct job *job);
+
 void bulletin_ask(struct schedule *schedule, const struct job *job); // whoever sees to it is to report
 // MESSAGE_HEALTH or MESSAGE_HEALTH_WANT. False: malformed.
 bool bulletin_received(struct schedule *schedule, const struct node_id *from, enum message_type type,

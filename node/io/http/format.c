@@ -30,6 +30,7 @@ static void add_text(struct format_body *body, const struct control_reply *reply
         buffer_add(&body->text, reply->is.log.data.data, reply->is.log.data.size);
 }
 
-const struct format format_json = {"application/json", add_json, end_json, NULL};
-const struct format format_events = {"text/event-stream", add_event, add_event, ":\n\n"};
-const struct format format_text = {"text/plain; charset=utf-8", add_text, add_text, NULL};
+const struct format format_json = {.type = "application/json", .add = add_json, .end = end_json};
+const struct format format_events = {
+    .type = "text/event-stream", .add = add_event, .end = add_event, .heartbeat = ":\n\n"};
+const struct format format_text = {.type = "text/plain; charset=utf-8", .add = add_text, .end = add_text};

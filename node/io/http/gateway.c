@@ -19,6 +19,7 @@ struct gateway_exchange {
     struct buffer input;
     struct format_body body;
     bool is_asked, has_begun;
+    bool is_told;      // the agent has said all, and the format has more
     bool is_private;   // nobody else may share it
     uint64_t sent_ms;  // when its clients last got something; before that, when it was asked
     uint64_t stuck_ms; // since then nothing is read, for its client does not; 0: it does
@@ -53,7 +54,8 @@ static void exchange_free(uv_handle_t *handle)
     route_call_deinit(&exchange->call);
     buffer_deinit(&exchange->input);
     buffer_deinit(&exchange->body.text);
-    free(exchange->body.state);
+    if (exchange->body.state)
+        exchange->call.route->format->free_state(exchange->body.state);
     free(exchange->clients);
     free(exchange);
 }
@@ -85,12 +87,13 @@ static void give_up(struct gateway_exchange *exchange)
 // ---- clients ----
 
 static void read_on(struct gateway_exchange *exchange);
+static void write_on(struct gateway_exchange *exchange);
 
 static void drained(struct http_watcher *watcher)
 {
     struct gateway_exchange *exchange = CONTAINER_OF(watcher, struct gateway_exchange, watcher);
     if (exchange->stuck_ms)
-        read_on(exchange);
+        (exchange->is_told ? write_on : read_on)(exchange);
 }
 
 static void gone(struct http_watcher *watcher, struct http_client *client)
@@ -185,6 +188,32 @@ static unsigned status_of(const struct gateway_exchange *exchange, const struct 
                                                        : 200;
 }
 
+static void send_rest(struct gateway_exchange *exchange, const struct http_head *head)
+{
+    for (size_t i = 0; i < exchange->client_count; i++) {
+        if (!exchange->has_begun) {
+            http_respond(exchange->clients[i], head, buffer_view(&exchange->body.text));
+            continue;
+        }
+        http_send(exchange->clients[i], buffer_view(&exchange->body.text));
+        http_end(exchange->clients[i]);
+    }
+    end(exchange);
+}
+
+static void write_on(struct gateway_exchange *exchange)
+{
+    const struct http_head head = head_of(exchange, 200);
+    exchange->stuck_ms = 0;
+    while (exchange->call.route->format->more(&exchange->body)) {
+        if (exchange->body.text.size >= GATEWAY_SMALL_SIZE)
+            pass_on(exchange);
+        if (exchange->stuck_ms)
+            return;
+    }
+    send_rest(exchange, &head);
+}
+
 static void finish(struct gateway_exchange *exchange, struct control_reply *last)
 {
     const struct format *format = exchange->call.route->format;
@@ -194,17 +223,15 @@ static void finish(struct gateway_exchange *exchange, struct control_reply *last
         head.type = format->type;
         exchange->body.text.size = exchange->body.reply_count = 0;
     }
+    if (format->more) {
+        exchange->is_told = true;
+        uv_read_stop((uv_stream_t *)&exchange->pipe);
+        write_on(exchange);
+        return;
+    }
     last->kind = CONTROL_REPLY_END;
     format->end(&exchange->body, last);
-    for (size_t i = 0; i < exchange->client_count; i++) {
-        if (!exchange->has_begun) {
-            http_respond(exchange->clients[i], &head, buffer_view(&exchange->body.text));
-            continue;
-        }
-        http_send(exchange->clients[i], buffer_view(&exchange->body.text));
-        http_end(exchange->clients[i]);
-    }
-    end(exchange);
+    send_rest(exchange, &head);
 }
 
 static void take_reply(struct gateway_exchange *exchange, struct bytes message)
@@ -256,7 +283,7 @@ static void bytes_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory
     exchange->input.size += (size_t)size;
     take_replies(exchange);
     size_t enough_size = life_of(exchange) == ROUTE_ENDS ? GATEWAY_SMALL_SIZE : 1;
-    if (!is_over(exchange) && exchange->body.text.size >= enough_size)
+    if (!is_over(exchange) && !exchange->is_told && exchange->body.text.size >= enough_size)
         pass_on(exchange);
 }
 

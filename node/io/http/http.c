@@ -301,6 +301,7 @@ static const char *find_header(const struct http_client *client, const char *wan
 static struct http_request request_of(const struct http_client *client, char *path)
 {
     const char *target = (const char *)client->head.data, *encodings = find_header(client, "Accept-Encoding");
+    const char *types = find_header(client, "Accept");
     size_t size = strcspn(target, "?");
     memcpy(path, target, size);
     path[size] = 0;
@@ -310,6 +311,7 @@ static struct http_request request_of(const struct http_client *client, char *pa
                                  .host = find_header(client, "Host"),
                                  .origin = find_header(client, "Origin"),
                                  .authorization = find_header(client, "Authorization"),
+                                 .accept = types ? types : "",
                                  .accept_encoding = encodings ? encodings : "",
                                  .body = buffer_view(&client->body)};
 }

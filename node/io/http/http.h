@@ -32,7 +32,7 @@ struct http_client;
 
 struct http_request { // valid during the call; a header that is not there is ""
     const char *method, *path, *query;
-    const char *host, *origin, *authorization, *accept_encoding;
+    const char *host, *origin, *authorization, *accept, *accept_encoding;
     struct bytes body; // empty for `admit`
 };
 

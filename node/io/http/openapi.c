@@ -72,6 +72,8 @@ static void add_success(struct buffer *out, const struct route *route)
         add(out, "'schema':");
         add_answer(out, route->replies);
     }
+    if (route->format == &format_prometheus)
+        add(out, "},'" FORMAT_OPENMETRICS "':{");
     add(out, "}}}");
 }
 

@@ -62,12 +62,20 @@ static const struct route ROUTES[] = {
     {"/v1/events", "Runs as they start (unless they are over in a moment) and end, and members and jobs as they change, on any node. Of a job its life "
      "(even: deleted), version and pause; of a run what its node knows. `watch` counts what was too much to tell",
      CONTROL_WATCH, PART(WATCH) | PART(RUN) | PART(MEMBER) | PART(JOB), &format_events, ROUTE_BROADCAST, {{0}}},
+    {"/v1/metrics", "What each node has counted, and how each job fares", CONTROL_METRICS, PART(METER) | PART(STANDING),
+     &format_json, ROUTE_ENDS, {{"without_jobs", "the nodes alone, which is quicker", false}, LOCAL}},
+    {"/metrics", "The same for Prometheus", CONTROL_METRICS, 0, &format_prometheus, ROUTE_ENDS,
+     {{"without_jobs", "the nodes alone, which is quicker", false}, LOCAL}},
     {"/v1/authority", "The signed records that say who may sign, and who is a node", CONTROL_AUTHORITY, PART(RECORD),
      &format_json, ROUTE_ENDS, {{"from_number", "from this entry on", false}}},
     {"/v1/records", "Hands over records that an operator has signed; answered when they are durable", CONTROL_PUT,
      PART(PUT), &format_json, ROUTE_ENDS, {{0}}},
 };
 // clang-format on
+
+// What /metrics becomes for who accepts it, as Prometheus does.
+static const struct route OPENMETRICS = {
+    .path = "/metrics", .kind = CONTROL_METRICS, .format = &format_openmetrics};
 
 const struct route *route_at(size_t index)
 {
@@ -201,6 +209,8 @@ bool route_read(const struct route *route, struct http_client *client, const str
     bool holds = take_query(&reading, request->query) &&
                  (route->kind != CONTROL_PUT || take_records(&reading, request->body));
     if (holds) {
+        if (route->format == &format_prometheus && strstr(request->accept, FORMAT_OPENMETRICS))
+            route = &OPENMETRICS;
         *ret_call =
             (struct route_call){.route = route, .only = reading.only ? base_copy_text(reading.only) : NULL};
         control_request_encode(&reading.request, &ret_call->request);

@@ -270,6 +270,20 @@ static int answer_runs(struct reading *reading, const struct effect_query *query
                       ret_more);
 }
 
+// Parts of a due time have targets of their own, and do not say how it went.
+static int answer_ends(struct reading *reading, const struct effect_query *query)
+{
+#define ENDS                                                                                                 \
+    "SELECT ledger, position FROM item INDEXED BY item_job WHERE job = ?1 AND last <= ?2 AND target IN "     \
+    "(x'', ?3) AND "
+    static const char ok[] = ENDS "status = 9 ORDER BY last DESC LIMIT MIN(?4, 1)";
+    static const char wrong[] = ENDS "status IN (1, 2, 3, 5, 7, 8) ORDER BY last DESC LIMIT ?4";
+    const struct sql_value *values = SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(until_of(query)),
+                                                SQL_NODE(query->target), SQL_NUMBER(query->limit));
+    int outcome = gather(reading, ok, values);
+    return outcome ? outcome : gather(reading, wrong, values);
+}
+
 struct search { // for runs with ids from `low` to `high`
     struct run_id low, high;
     struct series *found; // their due times, each once
@@ -433,6 +447,10 @@ static int answer_by_kind(struct reading *reading, const struct effect_query *qu
         return job_records_find(reading, query);
     case EFFECT_QUERY_MISSING:
         return job_records_missing(reading, query);
+    case EFFECT_QUERY_ENDS:
+        return answer_ends(reading, query);
+    case EFFECT_QUERY_SPACE: // for who knows the disk: store.c
+        return 0;
     }
     assert(false && "a kind of query the store does not know");
     return 0;

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "node/io/clock.h"
@@ -180,12 +181,30 @@ static bool deliver_row(void *context, const struct event_row *row, struct packe
     return delivery_add_row(&listener->store->answers, listener->query, row, packet);
 }
 
+static void tell_space(struct store *store, const struct reading_sink *sink)
+{
+    struct buffer list = {0};
+    struct statvfs disk;
+    int64_t pages = 0;
+    if (database_number(&store->database, "PRAGMA page_count", NULL, &pages) ||
+        fstatvfs(store->directory, &disk))
+        return;
+    buffer_add_u64(&list, (uint64_t)pages * DATABASE_PAGE_SIZE);
+    buffer_add_u64(&list, store->commit.size_max_bytes);
+    buffer_add_u64(&list, (uint64_t)disk.f_bavail * disk.f_frsize);
+    (void)sink->take(sink->context,
+                     &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = buffer_view(&list)}, NULL);
+    buffer_deinit(&list);
+}
+
 // NULL: what a node must know at its start, which is query 0.
 static void answer(struct store *store, const struct effect_query *query)
 {
     struct listener listener = {.store = store, .query = query ? query->query : 0};
     struct reading_sink sink = {.take = deliver_row, .context = &listener};
     struct event done = {.kind = EVENT_ROWS_DONE, .is.rows_done.query = listener.query};
+    if (query && query->kind == EFFECT_QUERY_SPACE)
+        tell_space(store, &sink);
     int outcome = query ? lookup_query(&store->database, query, &sink, &done.is.rows_done.more)
                         : lookup_load(&store->database, clock_wall_ms(), &sink);
     done.is.rows_done.failed = outcome != 0;

@@ -1,0 +1,165 @@
+#include "node/core/intake/readout.h"
+
+#include "node/core/cause/health.h"
+#include "node/core/effect.h"
+#include "node/core/intake/intake.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/owner.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/self/self.h"
+#include "node/core/trigger/bulletin.h"
+
+#include <stdlib.h>
+
+// --- the disk ---
+
+static bool knows_space(struct intake *intake)
+{
+    struct readout *readout = &intake->readout;
+    struct self *self = intake->self;
+    if (readout->heard_ms && self->now_ms < readout->heard_ms + READOUT_SPACE_MS)
+        return true;
+    if (!readout->query) {
+        readout->query = ++self->last_query;
+        readout->asked_ms = self->now_ms;
+        outbox_query(&self->outbox,
+                     &(struct effect_query){.query = readout->query, .kind = EFFECT_QUERY_SPACE});
+    }
+    return self->now_ms >= readout->asked_ms + READOUT_SPACE_LATE_MS;
+}
+
+bool readout_row(struct intake *intake, uint64_t query, const struct event_row *row)
+{
+    struct readout *readout = &intake->readout;
+    if (query != readout->query)
+        return false;
+    struct reader reader = {.rest = row->is.list};
+    readout->size_bytes = reader_u64(&reader);
+    readout->size_max_bytes = reader_u64(&reader);
+    readout->free_bytes = reader_u64(&reader);
+    return true;
+}
+
+bool readout_rows_done(struct intake *intake, uint64_t query)
+{
+    if (query != intake->readout.query)
+        return false;
+    intake->readout.query = 0;
+    intake->readout.heard_ms = intake->self->now_ms;
+    return true;
+}
+
+// --- this node ---
+
+static struct control_meter describe(const struct intake *intake)
+{
+    const struct self *self = intake->self;
+    const struct queue *queue = &intake->jobs->queue;
+    struct control_status status = {0};
+    uint32_t owned_count = 0;
+    fleet_count_members(intake->fleet, &status);
+    for (size_t i = 0; i < intake->jobs->count; i++)
+        owned_count += intake->jobs->items[i]->tenure.role == TENURE_OWNER;
+    return (struct control_meter){.up_ms = self->now_ms - self->booted_ms,
+                                  .takes_work = fleet_takes_work(intake->fleet),
+                                  .clock_trusted = clock_is_trusted(self),
+                                  .clock_offset_ms = -self->clock.apart_ms,
+                                  .members_alive = status.members_alive,
+                                  .members_suspect = status.members_suspect,
+                                  .members_dead = status.members_dead,
+                                  .jobs_owned = owned_count,
+                                  .running = (uint32_t)(queue->running_count + queue->frozen_count),
+                                  .waiting = (uint32_t)(queue->waiting_count + queue->shut_out.count),
+                                  .storage = (enum member_storage)self->storage,
+                                  .storage_bytes = intake->readout.size_bytes,
+                                  .storage_max_bytes = intake->readout.size_max_bytes,
+                                  .disk_free_bytes = intake->readout.free_bytes,
+                                  .takeovers = self->meter.takeovers,
+                                  .rejected = self->rejected,
+                                  .late_counts = self->meter.late_counts,
+                                  .late_bucket_count = METER_BUCKET_COUNT,
+                                  .late_sum_ms = self->meter.late_sum_ms};
+}
+
+static void write_meter(const struct intake *intake, struct buffer *out)
+{
+    const struct meter *meter = &intake->self->meter;
+    struct control_count outcomes[METER_REASON_COUNT];
+    struct control_traffic traffic[METER_CLASS_COUNT];
+    struct control_reply reply = {.kind = CONTROL_REPLY_METER, .text = "", .is.meter = describe(intake)};
+    reply.is.meter.outcomes = outcomes;
+    reply.is.meter.traffic = traffic;
+    reply.is.meter.traffic_count = METER_CLASS_COUNT;
+    for (size_t i = 0; i < METER_REASON_COUNT; i++)
+        if (meter->outcomes[i])
+            outcomes[reply.is.meter.outcome_count++] =
+                (struct control_count){meter_reasons[i].outcome, meter_reasons[i].name, meter->outcomes[i]};
+    for (size_t i = 0; i < METER_CLASS_COUNT; i++)
+        traffic[i] =
+            (struct control_traffic){meter_class_names[i], meter->sent_bytes[i], meter->received_bytes[i]};
+    control_reply_encode(&reply, out);
+}
+
+// --- its jobs ---
+
+// Keepers have promised the job to somebody; that spares a node of a large fleet the ranking of most.
+static bool speaks_for(struct intake *intake, const struct job *job)
+{
+    if (!job->row || (!job->settles && !job->tenure.promised.number))
+        return false;
+    intake->self->effort.scores += OWNER_JOB_SCORES;
+    return job->settles || job->tenure.role != TENURE_NOT_MINE ||
+           (!job->is_each && owner_is_keeper(intake->jobs, job));
+}
+
+struct walk {
+    struct message_health *items; // owned, READOUT_JOB_COUNT and one
+    size_t count;
+    const struct job *passed; // the last of those that are dealt with; NULL: none
+    bool is_held;             // by a job that the disk is asked about; for those behind it, it is too
+};
+
+static void pass(struct intake *intake, struct walk *walk, struct job *job)
+{
+    bool speaks = speaks_for(intake, job);
+    walk->is_held |= speaks && !bulletin_recall(intake->schedule, job);
+    if (walk->is_held)
+        return;
+    if (speaks)
+        walk->items[walk->count++] = health_of(job);
+    walk->passed = job;
+}
+
+// False: there are more.
+static bool walk_jobs(struct intake *intake, const char *after, struct walk *walk)
+{
+    const uint64_t *scores = &intake->self->effort.scores, most = *scores + OWNER_STEP_SCORES;
+    size_t at = jobs_count_up_to(intake->jobs, after);
+    const size_t end = MIN_OF(at + READOUT_LOOK_COUNT, intake->jobs->count);
+    while (at < end && walk->count < READOUT_JOB_COUNT && *scores < most)
+        pass(intake, walk, intake->jobs->items[at++]);
+    return at == intake->jobs->count && !walk->is_held;
+}
+
+void readout_page(struct intake *intake, const char *after, struct readout_page *ret_page)
+{
+    struct walk walk = {.items = base_alloc(READOUT_JOB_COUNT + 1, sizeof *walk.items)};
+    bool is_last = knows_space(intake);
+    is_last = (!after || walk_jobs(intake, after, &walk)) && is_last;
+    if (!is_last && walk.passed) {
+        walk.items[walk.count] = health_of(walk.passed);
+        walk.items[walk.count++].life = 0;
+    }
+    *ret_page = (struct readout_page){0};
+    size_t written = message_healths_encode(walk.items, walk.count, &ret_page->jobs);
+    assert(written == walk.count);
+    if (is_last)
+        write_meter(intake, &ret_page->meter);
+    free(walk.items);
+}
+
+void readout_page_deinit(struct readout_page *page)
+{
+    buffer_deinit(&page->jobs);
+    buffer_deinit(&page->meter);
+}

@@ -1,0 +1,108 @@
+#include "proto/meter.h"
+
+#include <string.h>
+
+#include "proto/message.h"
+
+// The first that fits counts. What a person noted with a pause may have any of the later phrases.
+const struct meter_reason meter_reasons[] = {
+    {LEDGER_OK, "", NULL},
+    {LEDGER_FAILED, "pattern", " pattern is "},
+    {LEDGER_FAILED, "memory_limit", "killed: memory limit"},
+    {LEDGER_FAILED, "signal", "signal "},
+    {LEDGER_FAILED, "exit", NULL},
+    {LEDGER_TIMEOUT, "total_limit", "its total limit"},
+    {LEDGER_TIMEOUT, "time_limit", NULL},
+    {LEDGER_CANCELLED, "", NULL},
+    {LEDGER_LOST, "", NULL},
+    {LEDGER_SKIPPED, "paused_itself", "paused itself"},
+    {LEDGER_SKIPPED, "paused", "paused"},
+    {LEDGER_SKIPPED, "busy", "busy: "},
+    {LEDGER_SKIPPED, "blackout", "blackout"},
+    {LEDGER_SKIPPED, "wait_limit", "wait limit: "},
+    {LEDGER_SKIPPED, "drained", "drained"},
+    {LEDGER_SKIPPED, "other", NULL},
+    {LEDGER_MISSED, "no_node", "no node "},
+    {LEDGER_MISSED, "other", NULL},
+    {LEDGER_BLOCKED, "no_node", "no eligible node"},
+    {LEDGER_BLOCKED, "other", NULL},
+    {LEDGER_DENIED, "", NULL},
+};
+
+const uint32_t meter_bounds_ms[] = {5, 10, 25, 100, 250, 1000, 5000, 15000, 60000, 300000, 1800000};
+
+const char *const meter_class_names[] = {
+    [METER_MEMBERSHIP] = "membership", [METER_TABLE] = "table",         [METER_LEDGER] = "ledger",
+    [METER_REPAIR] = "repair",         [METER_OWNERSHIP] = "ownership", [METER_QUESTIONS] = "questions",
+    [METER_OTHER] = "other",
+};
+
+uint64_t *meter_outcome(struct meter *meter, enum ledger_status outcome, const char *words)
+{
+    const struct meter_reason *reason = meter_reasons;
+    assert(outcome > LEDGER_OPEN && outcome <= LEDGER_OK);
+    while (reason->outcome != outcome || (reason->phrase && !strstr(words, reason->phrase)))
+        reason++;
+    return &meter->outcomes[reason - meter_reasons];
+}
+
+size_t meter_reason_index(enum ledger_status outcome, const char *name)
+{
+    const struct meter_reason *reason = meter_reasons;
+    assert(outcome > LEDGER_OPEN && outcome <= LEDGER_OK);
+    while (reason->outcome != outcome || (reason->phrase && strcmp(name, reason->name) != 0))
+        reason++;
+    return (size_t)(reason - meter_reasons);
+}
+
+enum meter_class meter_class_named(const char *name)
+{
+    size_t at = 0;
+    while (at < METER_OTHER && strcmp(name, meter_class_names[at]) != 0)
+        at++;
+    return (enum meter_class)at;
+}
+
+enum meter_class meter_class_of(uint8_t message_type)
+{
+    switch (message_type) {
+    case MESSAGE_PROBE:
+    case MESSAGE_MEMBERS:
+    case MESSAGE_TWIN:
+        return METER_MEMBERSHIP;
+    case MESSAGE_RECORDS:
+    case MESSAGE_WANT:
+    case MESSAGE_AUTHORITY:
+    case MESSAGE_RECONCILE:
+        return METER_TABLE;
+    case MESSAGE_KEEP:
+    case MESSAGE_KEPT:
+    case MESSAGE_PROVISIONAL:
+        return METER_LEDGER;
+    case MESSAGE_OFFER:
+    case MESSAGE_LACK:
+    case MESSAGE_COMPARE:
+    case MESSAGE_COMPARED:
+        return METER_REPAIR;
+    case MESSAGE_TAKE:
+    case MESSAGE_TAKEN:
+    case MESSAGE_TELL:
+    case MESSAGE_PERMITS:
+    case MESSAGE_PERMITTED:
+        return METER_OWNERSHIP;
+    case MESSAGE_ASK:
+    case MESSAGE_TOLD:
+        return METER_QUESTIONS;
+    default:
+        return METER_OTHER;
+    }
+}
+
+void meter_start(struct meter *meter, int64_t late_ms)
+{
+    size_t bucket = 0;
+    while (bucket < COUNT_OF(meter_bounds_ms) && late_ms > meter_bounds_ms[bucket])
+        bucket++;
+    meter->late_counts[bucket]++;
+    meter->late_sum_ms += (uint64_t)MAX_OF(late_ms, 0);
+}

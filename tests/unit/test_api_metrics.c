@@ -1,0 +1,120 @@
+// test_api_metrics.c - what other nodes may answer when they are asked for metrics: older ones, and liars.
+#include "node/core/api/told.h"
+#include "node/core/client/answer.h"
+#include "proto/message.h"
+#include "tests/unit/support_client.h"
+#include "tests/unit/support_room.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static struct support_room *const room = &support_room_fixture;
+static struct node_id other;
+
+static void ask(void)
+{
+    const struct definition definition = support_definition("backup");
+    other = support_room_meet_executor(room, SUPPORT_NODE + 1, 1);
+    support_room_job(room, &definition)->health =
+        (struct jobs_health){.is_recalling = true, .is_recalled = true};
+    support_client_ask(room, (struct control_request){.kind = CONTROL_METRICS});
+    api_tick(&room->api);
+}
+
+// One job, a reply, or both.
+static void tell(const struct message_health *job, const struct control_reply *reply)
+{
+    struct buffer parts[2] = {{0}}, body = {0};
+    size_t count = 0;
+    if (job)
+        (void)message_healths_encode(job, 1, &parts[count++]);
+    if (reply)
+        control_reply_encode(reply, &parts[count++]);
+    struct bytes items[] = {buffer_view(&parts[0]), buffer_view(&parts[1])};
+    message_told_encode(&(struct message_told){.number = room->answers.items[0]->query,
+                                               .done = true,
+                                               .envelopes = {items, count}},
+                        &body);
+    assert_true(told_received(&room->api, &other, buffer_view(&body)));
+    buffer_deinit(&parts[0]);
+    buffer_deinit(&parts[1]);
+    buffer_deinit(&body);
+    api_tick(&room->api);
+}
+
+// This disk says nothing here, and is not waited for.
+static const struct support_heard *hear(void)
+{
+    support_room_pass(room, READOUT_SPACE_LATE_MS);
+    for (int i = 0; i < 3; i++)
+        api_tick(&room->api);
+    const struct support_heard *heard = support_client_hear(room);
+    assert_true(heard->is_over && heard->count == 3 && heard->last.exit_status == 0);
+    return heard;
+}
+
+static void an_older_node_is_asked_what_it_knows_and_named_as_silent(void **state)
+{
+    (void)state;
+    struct message_ask asked;
+    ask();
+    assert_int_equal(message_ask_decode(support_room_last_said(room, &other, MESSAGE_ASK), &asked), 0);
+    assert_int_equal(asked.kind, MESSAGE_ASK_QUEUE);
+    tell(NULL, &(struct control_reply){.kind = CONTROL_REPLY_QUEUE});
+    const struct support_heard *heard = hear();
+    assert_true(heard->replies[0].is.meter.answered && !heard->replies[1].is.meter.answered);
+    assert_int_equal(heard->replies[1].is.meter.state, CONTROL_ALIVE);
+    assert_int_equal(heard->last.unreachable_count, 1);
+    assert_int_equal(room->self.rejected, 0);
+}
+
+static void a_node_that_does_not_get_on_is_not_asked_again(void **state)
+{
+    (void)state;
+    const struct message_health job = {.job = "main/backup"};
+    ask();
+    tell(&job, NULL);
+    tell(&job, NULL);
+    assert_int_equal(support_room_count_said(room, &other, MESSAGE_ASK), 2);
+    assert_int_equal(hear()->last.unreachable_count, 1);
+}
+
+static void a_node_speaks_neither_for_another_nor_of_times_to_come(void **state)
+{
+    (void)state;
+    ask();
+    tell(
+        &(struct message_health){.job = "main/backup", .life = 1, .good_ms = 2 * room->self.wall_ms},
+        &(struct control_reply){.kind = CONTROL_REPLY_METER, .is.meter = {.node = "somebody", .waiting = 3}});
+    const struct support_heard *heard = hear();
+    assert_string_equal(heard->replies[0].is.meter.node, fleet_node_name(&room->fleet, &other));
+    assert_int_equal(heard->replies[0].is.meter.waiting, 3);
+    assert_true(heard->replies[2].is.standing.known && !heard->replies[2].is.standing.last_success_ms);
+}
+
+static void every_outcome_has_a_counter_whatever_its_reason(void **state)
+{
+    (void)state;
+    struct meter meter = {0};
+    for (int status = LEDGER_DENIED; status <= LEDGER_OK; status++) {
+        size_t at = meter_reason_index((enum ledger_status)status, "of-a-later-build");
+        assert_true(at < METER_REASON_COUNT && (int)meter_reasons[at].outcome == status);
+        assert_ptr_equal(meter_outcome(&meter, (enum ledger_status)status, ""), &meter.outcomes[at]);
+    }
+    assert_ptr_equal(meter_outcome(&meter, LEDGER_SKIPPED, "paused by ann: busy: blackout"),
+                     &meter.outcomes[meter_reason_index(LEDGER_SKIPPED, "paused")]);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SUPPORT_ROOM_TEST(an_older_node_is_asked_what_it_knows_and_named_as_silent),
+        SUPPORT_ROOM_TEST(a_node_that_does_not_get_on_is_not_asked_again),
+        SUPPORT_ROOM_TEST(a_node_speaks_neither_for_another_nor_of_times_to_come),
+        cmocka_unit_test(every_outcome_has_a_counter_whatever_its_reason),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
