@@ -4,8 +4,11 @@ import contextlib
 import json
 import os
 import random
+import re
 import resource
+import shlex
 import socket
+import subprocess
 
 import fleet
 import served
@@ -49,6 +52,23 @@ class Api(story.Story):
             self.assertIn("no job", http.ask("/v1/logs/text", job="none", status=404)["end"]["text"])
         self.assertEqual(web.fetch("/v1/status", headers={"Authorization": f"Bearer {self.http.token}"}).status, 401)
         web.close()
+
+    def test_the_recipes_work_as_printed(self):
+        self.node.add("backup", "--every", "30d", "--shell", "echo no disk; exit 12")
+        self.node.run("run", "backup", "--wait", status=fleet.FAILED)
+        with open(f"{fleet.ROOT}/API.md", encoding="utf-8") as file:
+            lines = "".join(re.findall(r"```\n(.*?)```", file.read(), re.S)).replace("http://127.0.0.1:5280", self.http.url)
+        start, recipes = lines.splitlines()[:2], lines.splitlines()[2:]
+        wanted = ("job backup: failed", "one alive", '{"job":"main/backup","last_status":"failed"}', '"exit_code":12', "no disk",
+                  "started run", "", "added", "event: log", "event: watch")
+        for recipe, text in zip(recipes, wanted, strict=True):
+            if "/v1/events" in recipe:  # until it has said something
+                recipe = f"head -n 1 <(exec {recipe}); kill $!"
+            script = "\n".join([f'katydid() {{ {shlex.join(self.node.command())} "$@"; }}', *start, recipe])
+            typed = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", script], cwd=self.fleet.folder,
+                                   env=self.fleet.environment, capture_output=True, text=True, check=False)
+            self.assertEqual((typed.returncode, text in typed.stdout), (0, True), recipe + typed.stdout + typed.stderr)
+        self.assertTrue(self.node.ask("show", "backup")["paused"])
 
     def test_a_log_comes_as_it_is_written(self):
         gate = self.fleet.path("gate")

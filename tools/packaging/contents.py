@@ -1,4 +1,5 @@
 # contents.py - says what a static binary is made of: the licences for people, a CycloneDX SBOM for programs.
+import base64
 import json
 
 import cross
@@ -34,16 +35,25 @@ def notice_in(path):
     return f"{path.name}:\n{comment}"
 
 
-def libraries_text(work):
+def page_libraries():
+    """Those of npm that become part of the page, by name: their entries in the lock file."""
+    packages = json.loads((shell.ROOT / "node/page/package-lock.json").read_text())["packages"]
+    return {path.rpartition("node_modules/")[2]: entry for path, entry in packages.items() if path and not entry.get("dev")}
+
+
+def libraries_text(work, target):
     parts = []
+    for name, entry in page_libraries().items():
+        parts.append(f"==== {name} {entry['version']}: {entry['license']} ====")
+        parts.append(notice_in(work / target.name / "katydid/page/node_modules" / name / "LICENSE"))
     for name, (licence, files) in LICENCES.items():
         parts.append(f"==== {name} {inputs.find(name).version}: {licence} ====")
         parts += [notice_in(inputs.get(work, name) / file) for file in files]
     return "\n\n".join(parts) + "\n"
 
 
-def licences_text(work):
-    return f"==== katydid: Apache-2.0 ====\n\n{(shell.ROOT / 'LICENSE').read_text()}\n{libraries_text(work)}"
+def licences_text(work, target):
+    return f"==== katydid: Apache-2.0 ====\n\n{(shell.ROOT / 'LICENSE').read_text()}\n{libraries_text(work, target)}"
 
 
 def sources_text(target):
@@ -61,10 +71,18 @@ def component_of(item, licence):
                                     "hashes": [{"alg": "SHA-256", "content": item.digest}]}]}
 
 
+def page_component_of(name, entry):
+    digest = base64.b64decode(entry["integrity"].removeprefix("sha512-")).hex()
+    return {"type": "library", "bom-ref": name, "name": name, "version": entry["version"],
+            "purl": f"pkg:npm/{name}@{entry['version']}", "licenses": [{"expression": entry["license"]}],
+            "hashes": [{"alg": "SHA-512", "content": digest}]}
+
+
 def sbom_text(release, target, binary):
     components = [component_of(inputs.find(name), licence) for name, (licence, _) in LICENCES.items()]
     components += [component_of(inputs.find(cross.LIBGCC, target.libgcc), LIBGCC),
                    component_of(inputs.find(cross.KERNEL_HEADERS, "all"), KERNEL_HEADERS)]
+    components += [page_component_of(name, entry) for name, entry in page_libraries().items()]
     program = {"type": "application", "bom-ref": "katydid", "name": binary.name, "version": release.version,
                "licenses": [{"expression": "Apache-2.0"}],
                "hashes": [{"alg": "SHA-256", "content": shell.digest_of(binary)}]}

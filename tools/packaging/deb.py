@@ -41,14 +41,14 @@ def compress(path):
     path.unlink()
 
 
-def add_documents(work, release, top):
+def add_documents(work, release, target, top):
     folder = top / "usr/share/doc/katydid"
     (folder / "changelog").write_text(
         f"katydid ({release.version}) unstable; urgency=medium\n\n  * The tree as it was at this time.\n\n"
         f" -- {release.maintainer}  {email.utils.format_datetime(release.time)}\n")
     for path in [*filter(os.path.isfile, folder.iterdir()), *top.glob("usr/share/man/man1/*")]:
         compress(path)
-    (folder / "copyright").write_text(COPYRIGHT.format(year=release.time.year) + contents.libraries_text(work))
+    (folder / "copyright").write_text(COPYRIGHT.format(year=release.time.year) + contents.libraries_text(work, target))
     (top / "usr/share/lintian/overrides").mkdir(parents=True)
     shutil.copyfile(FILES / "lintian-overrides", top / "usr/share/lintian/overrides/katydid")
 
@@ -72,7 +72,7 @@ def make(work, release, target, out):
     shell.run("cmake", "--install", built, DESTDIR=str(top))
     shell.run(cross.LLVM / "llvm-strip", "--remove-section=.comment", top / "usr/bin/katydid")
     (top / "usr/share/zsh/site-functions").rename(top / "usr/share/zsh/vendor-completions")
-    add_documents(work, release, top)
+    add_documents(work, release, target, top)
     add_control(release, target, top)
     for path in [top, *top.rglob("*")]:
         os.utime(path, (release.time.timestamp(),) * 2)
