@@ -298,6 +298,52 @@ static void what_is_no_id_of_an_order_is_refused(void **state)
     assert_int_equal(room->answers.count, 0);
 }
 
+// --- a window, page by page ---
+
+static const struct support_heard *page(const int64_t *minutes, size_t count, int64_t next_minute)
+{
+    const struct support_heard *heard = told(minutes, count);
+    assert_int_equal(heard->last.next_ms, next_minute ? at_minute(next_minute).due_ms : 0);
+    return heard;
+}
+
+// The other disk has stopped at minute 7, and may have minute 6.
+static void a_page_ends_where_some_disk_may_have_stopped(void **state)
+{
+    (void)state;
+    ask((struct control_request){.until_ms = at_minute(10).due_ms, .limit = 2});
+    for (int64_t minute = 7; minute <= 11; minute++) {
+        const struct ledger_occurrence of = at_minute(minute);
+        if (minute != 10)
+            tell(claimed(&of, 1));
+    }
+    tell_end(9, LEDGER_OK);
+    tell_end(5, LEDGER_OK);
+    assert_int_equal(page((const int64_t[]){9, 8}, 2, 7)->replies[0].is.run.status, LEDGER_OK);
+    ask((struct control_request){
+        .since_ms = at_minute(6).due_ms, .until_ms = at_minute(7).due_ms, .limit = 2});
+    tell_end(7, LEDGER_OK);
+    tell_end(5, LEDGER_OK);
+    (void)page((const int64_t[]){7}, 1, 0);
+}
+
+static void an_order_that_waited_is_on_the_page_of_its_claim_alone(void **state)
+{
+    (void)state;
+    const struct ledger_occurrence order = {
+        .job = "main/backup", .life = 1, .trigger = OCCURRENCE_ORDER, .cause = {{1}}};
+    struct event_row claim = claimed(&order, 1), result = ended(&order, 1, LEDGER_OK);
+    claim.is.claim.at_ms = at_minute(2).due_ms;
+    result.is.result.run = claim.is.claim.run;
+    result.is.result.started_ms = result.is.result.ended_ms = at_minute(9).due_ms;
+    ask((struct control_request){.until_ms = at_minute(10).due_ms, .limit = 2});
+    tell(result);
+    tell_end(8, LEDGER_OK);
+    tell_end(7, LEDGER_OK);
+    tell(claim);
+    (void)page((const int64_t[]){8}, 1, 7);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
 
 int main(void)
@@ -310,6 +356,8 @@ int main(void)
         TEST(parts_follow_their_whole_and_the_limit_does_not_count_them),
         TEST(a_claim_that_was_handed_on_is_no_run),
         TEST(who_waits_for_an_order_with_parts_hears_of_the_whole),
+        TEST(a_page_ends_where_some_disk_may_have_stopped),
+        TEST(an_order_that_waited_is_on_the_page_of_its_claim_alone),
         TEST(a_job_that_never_was_has_no_runs),
         TEST(who_waits_for_an_order_hears_of_the_attempt_that_settles_it),
         TEST(an_order_that_nobody_took_up_is_waited_for_no_longer_than_it_may_start),

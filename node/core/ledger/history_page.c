@@ -74,15 +74,18 @@ bool history_page_is_crowded(const struct history_page *page)
     return page->end_count == page->limit && page->ends[0].at_ms == history_page_floor_ms(page);
 }
 
-// What has no due time counts from its first record on, which none of its records is older than.
+// What has no due time counts from its first record on. That one is kept however old it is: without it the
+// others would pass for a later run, and be told on two pages.
 void history_page_row(struct history_page *page, const struct event_row *row, const struct node_id *source)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
     int64_t last_ms = of->due_ms ? row_last_due_ms(row) : row_written_ms(row);
-    if (of->due_ms > page->until_ms || last_ms < MAX_OF(page->since_ms, history_page_floor_ms(page)))
-        return;
-    note_end(page, (struct history_page_end){MIN_OF(last_ms, page->until_ms), hash_series(of)});
-    history_row(&page->piles[hash_job(of) % HISTORY_PAGE_PILE_COUNT].gather, row, source);
+    bool is_inside =
+        of->due_ms <= page->until_ms && last_ms >= MAX_OF(page->since_ms, history_page_floor_ms(page));
+    if (is_inside)
+        note_end(page, (struct history_page_end){MIN_OF(last_ms, page->until_ms), hash_series(of)});
+    if (is_inside || !of->due_ms)
+        history_row(&page->piles[hash_job(of) % HISTORY_PAGE_PILE_COUNT].gather, row, source);
 }
 
 static const struct history_due *top_of(const struct history_page_pile *pile)
