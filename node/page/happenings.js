@@ -55,8 +55,9 @@ export function happeningsOf(story, members, now) {
     const gone = new Map(members.filter((member) => ["dead", "left", "unheard"].includes(member.state)).map((member) => [member.name, member]));
     const isLong = (loss) => loss.toMs - loss.fromMs > BLINK_MS || loss.kind !== "back";
     for (const { seer, node, kind, fromMs, toMs } of [...losses.values()].flat().filter(isLong)) {
-        const isCut = losses.get(`${node} ${seer}`)?.some((other) => isLong(other) && other.fromMs < toMs && other.toMs > fromMs);
-        if ((toMs === Infinity && !gone.has(node)) || (isCut && seer !== self)) continue;
+        const hadLost = (one) => losses.get(`${one} ${seer}`)?.some((other) => isLong(other) && other.fromMs < toMs && other.toMs > fromMs);
+        const isCut = hadLost(node), isFromBeyond = seer !== self && (isCut || hadLost(self));
+        if (isFromBeyond || (toMs === Infinity && !gone.has(node))) continue;
         bands.push({ node, kind: isCut ? "cut" : kind === "left" ? "left" : "away", fromMs, toMs });
     }
     for (const { name, state, silent_ms } of gone.values())

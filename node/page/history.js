@@ -30,7 +30,7 @@ async function askPage(question, signal) {
     for (let until_ms = doubled[0]?.due_ms; until_ms; ) {
         const more = { ...question, since_ms: doubled.at(-1).due_ms, until_ms, duplicates: true, limit: PAGE_LIMIT, fields: FIELDS };
         const doubles = await ask("/v1/runs", more, { signal });
-        for (const row of partsOf(doubles, "run")) if (!known.has(row.run)) rows.push({ ...row, duplicate_count: 1 });
+        for (const row of partsOf(doubles, "run")) if (!known.has(row.run)) rows.push({ ...row, duplicate_count: 1, isSecond: true });
         until_ms = doubles.end.next_ms;
     }
     return { rows, end: answer.end };
@@ -44,6 +44,7 @@ export class History {
     error = null;
     #placeIndexes = new Map();
     #freeMs = 0;
+    #reloadCount = 0;
 
     constructor(job) {
         this.job = job;
@@ -92,6 +93,7 @@ export class History {
             fresh.push(await this.#loadPage(isParted ? settledMs + 1 : sinceMs, atMs, signal));
         }
         this.#keep([...this.blocks.filter((block) => block.untilMs < sinceMs || block.sinceMs > untilMs), ...fresh]);
+        this.#reloadCount++;
         this.#freeMs = performance.now() + Math.max(getGapMs(), Math.min(REST_FACTOR * (performance.now() - begunMs), AGAIN_MS.open));
     }
 
@@ -101,13 +103,14 @@ export class History {
         return now - block.askedMs >= AGAIN_MS[why];
     }
 
-    // Of the stale blocks that can be seen, the one that has waited longest. The young ones go together, up to now.
+    // Of the stale blocks that can be seen, in turns the newest and the one that has waited longest. The young ones go
+    // together, up to now.
     #findStale({ fromMs, toMs }, now) {
         const seen = this.blocks.filter((block) => block.lastMs >= fromMs && block.sinceMs <= toMs && this.#isStale(block, now));
-        const oldest = seen.reduce((a, b) => (b.askedMs < a.askedMs ? b : a), seen[0]);
-        if (!oldest || oldest.untilMs < now - 3 * YOUNG_MS) return oldest;
+        const next = this.#reloadCount % 2 ? seen.reduce((a, b) => (b.askedMs < a.askedMs ? b : a), seen[0]) : seen[0];
+        if (!next || next.untilMs < now - 3 * YOUNG_MS) return next;
         const young = this.blocks.filter((block) => block.untilMs > block.askedMs - YOUNG_MS && block.untilMs >= now - 3 * YOUNG_MS);
-        return { sinceMs: Math.min(oldest.sinceMs, young.at(-1)?.sinceMs ?? Infinity), untilMs: Math.max(now, this.blocks[0].untilMs) };
+        return { sinceMs: Math.min(next.sinceMs, young.at(-1)?.sinceMs ?? Infinity), untilMs: Math.max(now, this.blocks[0].untilMs) };
     }
 
     // What is not loaded from one time to the other, the newest first. The last moments are left to the young blocks.
@@ -144,12 +147,12 @@ export class History {
         return Boolean(stale || gap);
     }
 
-    // Who comes back may know of what was loaded without it.
+    // Who comes back may know of what was loaded without it; and while nobody listened anything may have happened.
     #hear(name, data) {
         const now = nowMs(), isOurs = name === "run" && (!this.job || data.job === this.job);
         for (const block of this.blocks) {
             const isHit = isOurs && data.due_ms <= (block === this.blocks[0] ? Infinity : block.untilMs) && Math.max(data.due_ms, data.last_due_ms) >= block.sinceMs;
-            if (isHit || (name === "member" && block.silent.length)) block.toldMs = now;
+            if (isHit || (name === "open" && block.askedMs < now - YOUNG_MS) || (name === "member" && block.silent.length)) block.toldMs = now;
         }
     }
 
@@ -160,6 +163,7 @@ export class History {
             this.#hear(name, data);
             wake?.();
         });
+        this.#hear("open");
         while (!signal.aborted) {
             const begunMs = performance.now();
             let restMs = 100;

@@ -93,7 +93,7 @@ export function Log({ run, outcome }) {
             )}
             {note && <p class="quiet"><Sentence text={note} /></p>}
             {!tail && (outcome === "running" ? <p class="quiet">Nothing so far.</p> : <p class="quiet waiting">asking…</p>)}
-            {end?.unreachable.length > 0 && <p class="note warn">There may be more on {some(end.unreachable)}.</p>}
+            {end?.unreachable.length > 0 && <p class="quiet">There may be more on {some(end.unreachable)}.</p>}
         </Section>
     );
 }

@@ -229,7 +229,7 @@ function drawCells(pen, row, left, y) {
     }
     for (const [bit, name, side] of [[BUSY, "busy", 1], [WARN, "warn", -1], [BAD, "bad", -1], [DOUBLE, "double", -1]])
         for (let x = 0; x < row.length; x++)
-            if (row[x] & bit && !(row[x + side] & bit)) {
+            if (row[x] & bit && !(row[x + side] & bit) && x + side < row.length) {
                 pen.sign(name, left + Math.max(x + 1.5, 8), y);
                 x += SIGN_SIZE - 3;
             }
@@ -272,15 +272,16 @@ function drawNotes(pen, frame) {
     }
     for (const band of bands) {
         const [x, , width] = areaOf(frame, band.node, band.fromMs, band.toMs) ?? [];
-        if (width > 36) notesOf(band.node).push({ x, width, band });
+        const first = notes.get(band.node)?.find((note) => note.jobs && note.x >= x && note.x < x + 70); // that is said first
+        if (width > 36) notesOf(band.node).push({ x: first?.x ?? x, endX: x + width, band });
     }
     for (const [node, all] of notes) {
         const y = frame.yOf(frame.layout.groups.get(node)[0] + 0.5), signs = all.filter((note) => note.jobs);
         let freeX = 0;
-        for (const { x, width, band, jobs } of all.sort((a, b) => a.x - b.x)) {
+        for (const { x, endX = Infinity, band, jobs } of all.sort((a, b) => a.x - b.x)) {
             if (jobs) pen.sign("takeover", x, y);
-            const from = Math.max(x + 9, freeX), end = Math.min(signs.find((sign) => sign.x > x)?.x ?? frame.width, band ? x + width : Infinity);
-            const choices = band ? [bandWords(band, self), band.kind]
+            const from = Math.max(x + 9, freeX), end = Math.min(signs.find((sign) => sign.x > x)?.x ?? frame.width, endX);
+            const choices = band ? [bandWords(band, self), band.kind === "cut" ? "cut off" : band.kind]
                 : [`took over ${jobs.size > 1 ? count(jobs.size, "job") : shortJob([...jobs][0])}`, "took over"];
             const options = { room: end - from - 8, isWhole: true, colour: jobs && pen.look.link };
             if (frame.layout.byJob || band) freeX = from + 8 + (pen.text(choices[0], from, y, options) || pen.text(choices[1], from, y, options));

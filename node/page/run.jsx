@@ -8,7 +8,7 @@ import { Caveat, Facts, JobLink, NodeLink, Section, Sentence, State, Table } fro
 import { linkTo, linkToRun } from "./route.js";
 import { count, duration, outcomeOf, shortJob, size, time, wholeJob } from "./words.js";
 
-const ASIDES = /^(copies |the queue goes by |is reached at |started, generation |took the job anew)/;
+const ASIDES = /^(copies |the queue goes by |is reached at |started, generation |took the job (anew|over, epoch 1,))/;
 const INSTANTS = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g;
 const localised = (text, now) => text.replace(INSTANTS, (instant) => time(Date.parse(instant), now));
 

@@ -89,7 +89,7 @@ function tally(history, { fromMs, toMs }, only) {
         if (node) sum.runs++;
         if (mark[i] & BAD) sum.bad += rows[i].count;
         if (mark[i] & WARN) sum.missed += shareOf(rows[i], fromMs, toMs);
-        if (mark[i] & DOUBLE) sum.doubles++;
+        if (mark[i] & DOUBLE && (only || !rows[i].isSecond)) sum.doubles++;
     });
     return sum;
 }
@@ -111,8 +111,8 @@ function Account({ history, happenings, window, only }) {
     const facts = [
         sum.runs || isLoading ? count(sum.runs, "run") : "no runs",
         sum.bad && `${number(sum.bad)} ended badly`,
+        sum.doubles && `${number(sum.doubles)} ran twice`,
         sum.missed && `${number(sum.missed)} missed or blocked`,
-        sum.doubles && `${number(sum.doubles)} of them doubles`,
         takeovers.length && count(takeovers.length, "take-over"),
         bands("away").length && `${some(bands("away"))} away`,
         bands("cut").length && `${some(bands("cut"))} cut off`,
@@ -121,7 +121,7 @@ function Account({ history, happenings, window, only }) {
         <div class="account">
             <p>
                 <span class="quiet">{time(fromMs, now)} to {toMs > now ? "now" : time(toMs, now)}: </span>
-                {facts.filter(Boolean).join(" · ")}{isLoading && <span class="quiet waiting"> · loading…</span>}
+                {facts.filter(Boolean).map((fact, i) => <>{i > 0 && " · "}<span class="fact">{fact}</span></>)}{isLoading && <span class="quiet waiting"> · loading…</span>}
             </p>
             {history.error?.status > 0 && <p class="note bad" role="alert"><Sentence text={history.error.message} /></p>}
             {silent.length > 0 && <p class="quiet"><State word="In part:" tone="warn" /> no answer from {some(silent, 5)}.</p>}
@@ -239,9 +239,10 @@ export function Timeline({ route: { query } }) {
             <Account history={history} happenings={happenings} window={window} only={query.node} />
             <Legend look={look} />
             <p class="quiet small">
-                What is no longer kept leaves a blank: a job keeps its last 100 runs for 30 days, unless it says otherwise.
-                <span class="wide"> Drag to move, turn the wheel to zoom, click a run or a name. Keys: {KEYS}</span>
+                A blank need not mean that nothing was due. A job keeps its last 100 runs for 30 days, unless it says otherwise;
+                and of one that stands still the latest due times are written down later.
             </p>
+            <p class="quiet small wide">Drag to move, turn the wheel to zoom, click a run or a name. Keys: {KEYS}</p>
         </div>
     );
 }
