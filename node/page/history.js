@@ -15,7 +15,7 @@ const MARKS = { quiet: QUIET, good: GOOD, busy: BUSY, warn: WARN, bad: BAD };
 const FIELDS = "job,run,due_ms,last_due_ms,count,attempt,node,status,reason,started_ms,ended_ms,jitter_ms,part_count,part_text,duplicate_count";
 const PAGE_LIMIT = 200;
 const YOUNG_MS = 30000; // so long after a due time records about it are still to be expected, also without an event
-const AGAIN_MS = { told: 500, young: 3000, open: 20000, partial: 60000 };
+const AGAIN_MS = { told: 500, young: 3000, open: 20000, partial: 300000 };
 const REST_FACTOR = 10; // what is asked again keeps the fleet busy for a tenth of the time at most
 const RETRY_MS = 3000;
 const LOOK_BACK_MS = 86400000, LOOK_BACK_ROW_COUNT = 1000; // for long runs that were due before the window
@@ -81,7 +81,7 @@ export class History {
     async #loadPage(sinceMs, untilMs, signal) {
         const askedMs = nowMs();
         const { rows, end } = await askPage({ job: this.job, since_ms: sinceMs, until_ms: untilMs }, signal);
-        const facts = { sinceMs: end.next_ms ? end.next_ms + 1 : sinceMs, untilMs, askedMs, silent: end.unreachable, note: end.text };
+        const facts = { sinceMs: end.next_ms ? end.next_ms + 1 : sinceMs, untilMs, askedMs, silent: end.unreachable.join(), note: end.text };
         return this.#makeBlock(rows, facts);
     }
 
@@ -99,7 +99,7 @@ export class History {
 
     #isStale(block, now) {
         const why = block.toldMs >= block.askedMs ? "told" : block.untilMs > block.askedMs - YOUNG_MS ? "young"
-            : block.lastMs === Infinity ? "open" : block.silent.length ? "partial" : "";
+            : block.lastMs === Infinity ? "open" : block.silent ? "partial" : "";
         return now - block.askedMs >= AGAIN_MS[why];
     }
 
@@ -152,7 +152,7 @@ export class History {
         const now = nowMs(), isOurs = name === "run" && (!this.job || data.job === this.job);
         for (const block of this.blocks) {
             const isHit = isOurs && data.due_ms <= (block === this.blocks[0] ? Infinity : block.untilMs) && Math.max(data.due_ms, data.last_due_ms) >= block.sinceMs;
-            if (isHit || (name === "open" && block.askedMs < now - YOUNG_MS) || (name === "member" && block.silent.length)) block.toldMs = now;
+            if (isHit || (name === "open" && block.askedMs < now - YOUNG_MS) || (name === "member" && block.silent)) block.toldMs = now;
         }
     }
 

@@ -105,7 +105,8 @@ function Account({ history, happenings, window, only }) {
     const now = nowMs(), { fromMs, toMs } = window, sum = tally(history, window, only);
     const isLoading = !history.error && !history.isFull && history.gaps(fromMs, toMs).length > 0;
     const blocks = history.blocks.filter((block) => block.untilMs >= fromMs && block.sinceMs <= toMs);
-    const silent = [...new Set(blocks.flatMap((block) => block.silent))], note = blocks.find((block) => block.note)?.note;
+    const silent = [...new Set([...new Set(blocks.map((block) => block.silent))].join().split(","))].filter(Boolean);
+    const note = blocks.find((block) => block.note)?.note;
     const takeovers = happenings.takeovers.filter(({ node, at_ms }) => at_ms >= fromMs && at_ms <= toMs && (!only || node === only));
     const bands = (kind) => [...new Set(happenings.bands.filter((band) => band.kind === kind && band.fromMs <= toMs && band.toMs >= fromMs).map((band) => band.node))];
     const facts = [
