@@ -25,9 +25,9 @@ enum control_request_kind {
     CONTROL_AUTHORITY, // genesis and authority entries from from_number on, then node records: reply.record
     CONTROL_PUT, // take these signed records: one reply.put each; with `follow` at once, as more are to come:
                  // who hears the answer to a later one without it knows that all are durable
-    // reply.job each, by name: those that pass `search`, `failed`, `conflicts`, `node` and `after`; with
-    // at_ms those due until then, the soonest first; with `limit` so many, then reply.tally. With `names`
-    // instead what is signed of those alone, in this order
+    // reply.job each, by name: those that pass `search`, `failed`, `paused`, `conflicts`, `node` and `after`;
+    // with at_ms those due until then, the soonest first; with `limit` so many, then reply.tally. With
+    // `names` instead what is signed of those alone, in this order
     CONTROL_JOBS,
     CONTROL_JOB, // one; of a deleted name its life alone
     // reply.run each, the newest first. With until_ms a page of that window: all its due times that are later
@@ -80,7 +80,7 @@ struct control_request {
     size_t name_count;
     uint64_t from_number;
     const char *search, *node, *after; // may be NULL
-    bool conflicts;
+    bool conflicts, paused;
     bool without_jobs;
 };
 

@@ -65,7 +65,7 @@ function Editor({ job, stored, person, onSigned, signing }) {
             </div>
             <div class={check.isCurrent ? "" : "stale"}>
                 <Section title="What it means">
-                    {answer?.said && <p class={`note lines ${answer.is_fine ? "warn" : "bad"}`} role="alert">{answer.said.replace(/^(?:katydid: )?-:(\d+):\d+:/gm, "line $1:")}</p>}
+                    {answer?.said && <p class={`note lines ${answer.is_fine ? "warn" : "bad"}`} role="alert">{answer.said.replace(/^(?:katydid: )?stdin:(\d+):\d+:/gm, "line $1:")}</p>}
                     {answer?.explanation && <pre class="explanation">{answer.explanation.trimEnd()}</pre>}
                     <Caveat of={check} />
                 </Section>

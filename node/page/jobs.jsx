@@ -12,7 +12,7 @@ import { count, number } from "./words.js";
 
 const PAGE_COUNT = 50;
 const FIELDS = "job,when,where,owner,paused,running,next_ms,last_due_ms,last_status,problem,needs_person,conflict_count,job_count,match_count";
-const FILTERS = [["", "All"], ["failed", "Need you"], ["conflicts", "Conflicts"]];
+const FILTERS = [["", "All"], ["failed", "Need you"], ["paused", "Paused"], ["conflicts", "Conflicts"]];
 
 const COLUMNS = [
     ["Job", (job) => (
@@ -30,7 +30,8 @@ const COLUMNS = [
 ];
 
 function List({ query: { search = "", show = "", node = "", after = "" } }) {
-    const parameters = { search: search.trim(), failed: show === "failed", conflicts: show === "conflicts", node, after };
+    const parameters = { search: search.trim(), node, after };
+    for (const [name] of FILTERS) parameters[name] = name && name === show;
     // One more than is shown tells whether there is another page.
     const asked = useAsk("/v1/jobs", { ...parameters, limit: PAGE_COUNT + 1, fields: FIELDS },
         { on: kinds("run", "job", "member"), everyMs: 5000, keeps: true });

@@ -17,13 +17,13 @@ export function troubleOf(member) {
     if (member.state === "left") return "";
     if (member.copy_address) return "lives twice";
     if (member.isolated) return "isolated";
-    return DISKS[member.storage] ?? (!member.takes_work ? "takes no work" : member.clock_trusted ? "" : "clock not trusted");
+    return DISKS[member.meter?.storage] ?? (!member.takes_work ? "takes no work" : member.clock_trusted ? "" : "clock not trusted");
 }
 
 export const isUnwell = (member) => troubleOf(member) !== "";
 const rankOf = (member) => (member.state === "left" ? 2 : isUnwell(member) ? 0 : 1);
 const NAMES = new Intl.Collator("en", { numeric: true });
-export const membersOf = (answer) => partsOf(answer, "member").sort((a, b) => rankOf(a) - rankOf(b) || NAMES.compare(a.name, b.name));
+export const inOrder = (members) => members.sort((a, b) => rankOf(a) - rankOf(b) || NAMES.compare(a.name, b.name));
 
 const labelsOf = ({ labels }) => labels.map(({ key, value }) => `${key}=${value}`).join(", ");
 
@@ -32,25 +32,28 @@ function clockOf({ state, clock_known, clock_offset_ms: offsetMs, clock_trusted 
     return state === "alive" && [offset, !clock_trusted && "not trusted"].filter(Boolean).join(", ");
 }
 
-const diskOf = ({ state, storage, queue }) =>
-    state === "alive" && [DISKS[storage], queue?.stored_size > 0 && size(queue.stored_size)].filter(Boolean).join(", ");
+const diskOf = ({ meter }) => meter && <>{size(meter.storage_bytes)}<span class="quiet">, {size(meter.disk_free_bytes)} free</span></>;
 
-const loadOf = ({ queue }) =>
-    queue && (["running", "frozen", "waiting"].filter((name) => queue[name]).map((name) => `${number(queue[name])} ${name}`).join(", ") || "idle");
+const loadOf = (counts) =>
+    counts && (["running", "frozen", "waiting"].filter((name) => counts[name]).map((name) => `${number(counts[name])} ${name}`).join(", ") || "idle");
 
 const MemberState = ({ member }) => <><State word={member.state} /> <span class={member.state === "alive" ? "state warn" : "quiet"}>{troubleOf(member)}</span></>;
 
-// The members, each with its `queue` if that has answered.
-function withQueues(members, queues) {
-    const byName = new Map(partsOf(queues.answer, "queue").map((queue) => [queue.node, queue]));
-    return membersOf(members.answer).map((member) => ({ ...member, queue: member.state === "left" ? undefined : byName.get(member.name) }));
+// The members, each with its `meter` if it has answered; and how the asking went.
+function useMembers(on) {
+    const fields = "node,answered,jobs_owned,running,waiting,storage,storage_bytes,disk_free_bytes";
+    const members = useAsk("/v1/members", {}, { on: kinds("member"), everyMs: 5000 });
+    const meters = useAsk("/v1/metrics", { without_jobs: true, fields }, { on, everyMs: 5000 });
+    const byName = new Map(partsOf(meters.answer, "meter").filter(({ answered }) => answered).map((meter) => [meter.node, meter]));
+    const all = partsOf(members.answer, "member").map((member) => ({ ...member, meter: member.state === "left" ? undefined : byName.get(member.name) }));
+    return { all: inOrder(all), members, meters };
 }
 
 const COLUMNS = [
     ["Node", ({ name, self }) => <><NodeLink name={name} /> {self && <span class="quiet tight">this one</span>}</>, "name"],
     ["State", (member) => <MemberState member={member} />],
-    ["Queue", loadOf, "load"],
-    ["Owns", ({ name, queue }) => queue && <a href={linkTo("jobs", "", { node: name })}>{number(queue.jobs_owned)}</a>, "amount"],
+    ["Queue", ({ meter }) => loadOf(meter), "load"],
+    ["Owns", ({ name, meter }) => meter && <a href={linkTo("jobs", "", { node: name })}>{number(meter.jobs_owned)}</a>, "amount"],
     ["Clock", clockOf, "amount wide"],
     ["Disk", diskOf, "amount wide"],
     ["Version", ({ version }) => version, "tight wide apart"],
@@ -58,9 +61,7 @@ const COLUMNS = [
 ];
 
 function List({ search = "" }) {
-    const members = useAsk("/v1/members", {}, { on: kinds("member"), everyMs: 5000 });
-    const queues = useAsk("/v1/queue", { limit: 1 }, { on: kinds("run", "member", "job"), everyMs: 5000 });
-    const all = withQueues(members, queues), wanted = search.trim().toLowerCase();
+    const { all, members, meters } = useMembers(kinds("run", "member", "job")), wanted = search.trim().toLowerCase();
     const shown = all.filter((member) => [member.name, member.state, member.version, labelsOf(member)].join(" ").toLowerCase().includes(wanted));
     return (
         <>
@@ -70,7 +71,7 @@ function List({ search = "" }) {
             </div>
             <Table rows={shown} keyOf={({ node }) => node} columns={COLUMNS} />
             {all.length === 1 && <p class="quiet"><code>katydid invite | ssh root@other katydid join - --service</code> adds a machine.</p>}
-            <Caveat of={members.answer ? queues : members} />
+            <Caveat of={members.answer ? meters : members} />
         </>
     );
 }
@@ -109,10 +110,10 @@ const roomOf = ({ capacity, used }) => capacity.map(({ name, amount }) => (
 ));
 
 function Node({ name, status }) {
-    const members = useAsk("/v1/members", {}, { on: kinds("member"), everyMs: 5000 });
-    const isAlive = partsOf(members.answer, "member").some((member) => member.name === name && member.state === "alive");
+    const { all, members } = useMembers(kinds("member"));
+    const member = all.find((one) => one.name === name), isAlive = member?.state === "alive";
     const queues = useAsk(isAlive && "/v1/queue", { names: name, limit: TURN_COUNT }, { on: kinds("run"), everyMs: 3000 });
-    const member = withQueues(members, queues).find((one) => one.name === name);
+    const [queue] = partsOf(queues.answer, "queue");
     const findings = partsOf(status.answer, "status")[0]?.findings ?? [];
     if (!member) return <><h1>{name}</h1>{members.answer ? <p>There is no node of that name.</p> : <Caveat of={members} />}</>;
     return (
@@ -129,12 +130,12 @@ function Node({ name, status }) {
                             ["Disk", diskOf(member)],
                             ["Version", member.version],
                             ["Confined", member.confined],
-                            ["Room", member.queue && roomOf(member.queue)],
+                            ["Room", queue && roomOf(queue)],
                             ["Id", member.node],
                         ]} />
                     </Section>
                     {isAlive && (
-                        <Section title="Queue" aside={member.queue && `${loadOf(member)}; by ${member.queue.discipline}`}>
+                        <Section title="Queue" aside={queue && `${loadOf(queue)}; order: ${queue.discipline}`}>
                             <TurnTable turns={partsOf(queues.answer, "turn")} />
                             <Caveat of={queues} />
                         </Section>

@@ -2,7 +2,7 @@
 import { ask, partsOf } from "./api.js";
 import { Findings } from "./findings.jsx";
 import { kinds, nowMs, useAsk, useLoad } from "./live.js";
-import { isUnwell, membersOf, troubleOf } from "./nodes.jsx";
+import { inOrder, isUnwell, troubleOf } from "./nodes.jsx";
 import { Caveat, JobLink, NodeLink, Relative, Section, State, Table } from "./parts.jsx";
 import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, TurnTable, runsOf } from "./rows.jsx";
@@ -27,7 +27,7 @@ function Head({ node }) {
 function Nodes() {
     const fields = "node,name,state,self,isolated,takes_work,clock_trusted,silent_ms,copy_address";
     const asked = useAsk("/v1/members", { fields }, { on: kinds("member") });
-    const members = membersOf(asked.answer).filter(({ state }) => state !== "left");
+    const members = inOrder(partsOf(asked.answer, "member")).filter(({ state }) => state !== "left");
     return (
         <Section title="Nodes" aside={members.length > NODE_COUNT && <a href={linkTo("nodes")}>all {members.length}</a>}>
             <Caveat of={asked} />

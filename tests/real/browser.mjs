@@ -27,7 +27,7 @@ const commands = {
     received: () => received,
     key: (name) => page.keyboard.press(name),
     type: (text) => page.keyboard.type(text),
-    texts: (selector) => page.locator(selector).allInnerTexts(),
+    texts: (selector) => page.evaluate((all) => [...document.querySelectorAll(all)].map((one) => one.innerText), selector),
     async page(method, ...words) {
         const value = await page[method](...words);
         return method === "evaluate" || typeof value !== "object" ? value : null;

@@ -46,6 +46,7 @@ if(page_left_out AND KATYDID_PAGE AND NOT KATYDID_PAGE STREQUAL "AUTO")
     message(FATAL_ERROR "the web page is required, but: ${page_left_out}")
 elseif(page_left_out)
     message(NOTICE "the web page is left out: ${page_left_out}")
+    file(REMOVE "${page_folder}/page.c") # by which the tests know
     set(page_code "${page_folder}/none.c")
     file(CONFIGURE OUTPUT "${page_code}" CONTENT
         "#include \"node/io/http/assets.h\"\nconst struct asset assets_all[] = {{0}};\n")

@@ -35,6 +35,7 @@ static struct answer *list_new(struct api *api, uint64_t client, const struct co
     *list =
         (struct answer_list){.failed = request->failed,
                              .conflicts = request->conflicts,
+                             .paused = request->paused,
                              .owners = owner_count ? base_copy(owners, owner_count * sizeof *owners) : NULL,
                              .owner_count = owner_count};
     answer->failed = false; // others tell of all jobs, or one that has recovered would stay failed here
@@ -112,7 +113,8 @@ static void look_at_job(struct step *step, const struct job *job)
 {
     struct answer_list *list = step->list;
     if (!has_in_name(job, list->search) || (list->conflicts && !table_job_next_conflict(job->row, NULL)) ||
-        (list->failed && !api_job_state(step->api, job).needs_person) || !is_of_owners(step, job))
+        (list->failed && !api_job_state(step->api, job).needs_person) ||
+        (list->paused && !api_job_state(step->api, job).is_paused) || !is_of_owners(step, job))
         return;
     if (step->answer->at_ms) {
         look_at_due(step, job);

@@ -43,7 +43,7 @@ struct answer_list {            // which jobs are wanted, and how far the search
     char search[NAME_JOB_ROOM]; // in capitals
     char after[NAME_JOB_ROOM];
     char last[NAME_JOB_ROOM]; // that was looked at
-    bool failed, conflicts;
+    bool failed, conflicts, paused;
     struct node_id *owners; // owned; none: whoever owns it
     size_t owner_count;
     struct heap soonest; // with at_ms: the indexes of the jobs that match and were not told yet

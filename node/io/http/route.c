@@ -28,6 +28,7 @@ static const struct route ROUTES[] = {
     {"/v1/jobs", "The jobs, by name", CONTROL_JOBS, PART(JOB) | PART(TALLY), &format_json, ROUTE_ENDS,
      {{"search", "a part of the name, in any case", false},
       {"failed", "those that need a person: they went wrong last, or have a problem", false},
+      {"paused", "those that are paused", false},
       {"conflicts", "those that were changed in two places at once", false}, {"node", "those that it owns", false},
       {"at_ms", "those due until then, the soonest first", false}, AFTER,
       {"limit", "so many at most, and a tally of all that match", false}, LOCAL}},
