@@ -134,14 +134,15 @@ class Metrics(story.Story):
         self.assertTrue(own["node"] == "one" and 0 < own["storage_bytes"] < own["storage_max_bytes"], own)
         self.assertEqual(first.fetch("/metrics", headers={"Authorization": None}).status, 401)
 
-    def test_an_answer_larger_than_may_wait_for_a_client_comes_whole(self):
+    def test_a_large_answer_comes_whole_in_pieces(self):
         count, node = fleet.count(400, 10000), self.fleet.node("one")
         node.init()
         http = served.by_agent(node)
         user = ", user: root" if fleet.USER else ""
-        write(self.fleet.path("jobs.yaml"),
-              "katydid: 1\njobs:\n" + "".join(f"  {'n' * 60}/j{i:059}: {{every: 300d, run: [/bin/true]{user}}}\n" for i in range(count)))
-        node.run("apply", self.fleet.path("jobs.yaml"))
+        lines = [f"  {'n' * 60}/j{i:059}: {{every: 300d, run: [/bin/true]{user}}}\n" for i in range(count)]
+        for at in range(0, count, 5000):
+            write(self.fleet.path("jobs.yaml"), "katydid: 1\njobs:\n" + "".join(lines[at:at + 5000]))
+            node.run("apply", self.fleet.path("jobs.yaml"))
         fleet.wait_until(lambda: http.fetch("/metrics").body.count(b"\nkatydid_job_failing{") == count, 60, "all jobs are told")
         answer = http.fetch("/metrics")
         self.assertEqual((answer.headers["Transfer-Encoding"], answer.body[-6:]), ("chunked", b"# EOF\n"))

@@ -82,6 +82,18 @@ static void a_node_that_does_not_get_on_is_not_asked_again(void **state)
     assert_int_equal(hear()->last.unreachable_count, 1);
 }
 
+static void a_node_that_is_slow_with_its_jobs_is_asked_for_its_meter_in_time(void **state)
+{
+    (void)state;
+    struct message_ask asked;
+    ask();
+    support_room_pass(room, 6000);
+    tell(&(struct message_health){.job = "main/a"}, NULL);
+    assert_int_equal(message_ask_decode(support_room_last_said(room, &other, MESSAGE_ASK), &asked), 0);
+    assert_int_equal(asked.from, MESSAGE_FROM_METER);
+    assert_true(room->answers.items[0]->unreachable_count > 0);
+}
+
 static void a_node_speaks_neither_for_another_nor_of_times_to_come(void **state)
 {
     (void)state;
@@ -113,6 +125,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         SUPPORT_ROOM_TEST(an_older_node_is_asked_what_it_knows_and_named_as_silent),
         SUPPORT_ROOM_TEST(a_node_that_does_not_get_on_is_not_asked_again),
+        SUPPORT_ROOM_TEST(a_node_that_is_slow_with_its_jobs_is_asked_for_its_meter_in_time),
         SUPPORT_ROOM_TEST(a_node_speaks_neither_for_another_nor_of_times_to_come),
         cmocka_unit_test(every_outcome_has_a_counter_whatever_its_reason),
     };

@@ -189,9 +189,13 @@ static void ask_self(struct api *api, struct answer *answer, struct answer_sourc
     readout_page_deinit(&page);
 }
 
+// When time runs out its meter is asked for alone: the other keepers may have told of its jobs.
 static void ask(struct api *api, struct answer *answer, struct answer_source *source)
 {
-    const char *after = answer->metering.has_jobs ? source->after : NULL;
+    bool is_late = api->self->now_ms + ASK_PATIENCE_MS >= answer->metering.end_ms;
+    const char *after = answer->metering.has_jobs && !is_late ? source->after : NULL;
+    if (answer->metering.has_jobs && is_late)
+        answer_unreachable(answer, fleet_node_name(api->fleet, &source->node));
     source->ask_ms = UINT64_MAX;
     answer->deadline_ms = MIN_OF(api->self->now_ms + ASK_PATIENCE_MS, answer->metering.end_ms);
     if (is_self(api, &source->node))

@@ -116,15 +116,17 @@ struct walk {
     struct message_health *items; // owned, READOUT_JOB_COUNT and one
     size_t count;
     const struct job *passed; // the last of those that are dealt with; NULL: none
-    bool is_held;             // by a job that the disk is asked about; for those behind it, it is too
+    size_t held_count; // from the first job on that the disk is asked about; for those behind it, it is too
 };
 
 static void pass(struct intake *intake, struct walk *walk, struct job *job)
 {
     bool speaks = speaks_for(intake, job);
-    walk->is_held |= speaks && !bulletin_recall(intake->schedule, job);
-    if (walk->is_held)
+    bool is_read = !speaks || bulletin_recall(intake->schedule, job);
+    if (!is_read || walk->held_count) {
+        walk->held_count += speaks;
         return;
+    }
     if (speaks)
         walk->items[walk->count++] = health_of(job);
     walk->passed = job;
@@ -136,9 +138,13 @@ static bool walk_jobs(struct intake *intake, const char *after, struct walk *wal
     const uint64_t *scores = &intake->self->effort.scores, most = *scores + OWNER_STEP_SCORES;
     size_t at = jobs_count_up_to(intake->jobs, after);
     const size_t end = MIN_OF(at + READOUT_LOOK_COUNT, intake->jobs->count);
-    while (at < end && walk->count < READOUT_JOB_COUNT && *scores < most)
+    while (at < end && walk->count < READOUT_JOB_COUNT && walk->held_count < HEALTH_READING_COUNT_MAX &&
+           *scores < most)
         pass(intake, walk, intake->jobs->items[at++]);
-    return at == intake->jobs->count && !walk->is_held;
+    if (walk->held_count &&
+        walk->count < READOUT_JOB_COUNT / 4) // else it is asked again for each that is read
+        *walk = (struct walk){.items = walk->items, .held_count = walk->held_count};
+    return at == intake->jobs->count && !walk->held_count;
 }
 
 void readout_page(struct intake *intake, const char *after, struct readout_page *ret_page)
