@@ -31,6 +31,8 @@ target_sources(story_many PRIVATE cheap.c) # so many nodes would compute signatu
 target_link_options(story_many PRIVATE ${cheap})
 target_sources(story_news PRIVATE cheap.c) # and so many hours
 target_link_options(story_news PRIVATE ${cheap})
+target_sources(story_metrics PRIVATE cheap.c)
+target_link_options(story_metrics PRIVATE ${cheap})
 target_link_options(story_repair PRIVATE LINKER:--wrap=links_send) # counts what is said
 add_executable(sim_seeds seeds.c)
 target_link_libraries(sim_seeds PRIVATE lives)

@@ -61,7 +61,7 @@ static void restart_all(struct sim *sim, uint64_t off_ms)
         sim_node_switch_on(sim->nodes[i]);
 }
 
-// Hours later, so that no node reads it at its start. Each second is asked, as a scrape may come in any.
+// Each second is asked, as a scrape may come in any.
 static void the_last_success_outlives_restarts_and_its_owner(void **state)
 {
     (void)state;
@@ -88,6 +88,19 @@ static void the_last_success_outlives_restarts_and_its_owner(void **state)
     story_end(sim);
 }
 
+// At its start a node reads the last two hours and some hundred items: all that was before is not among them.
+static void bury_and_restart(struct sim *sim)
+{
+    restart_all(sim, HOURS(3));
+    sim_run(sim, SECONDS(5));
+    story_define(sim->nodes[0],
+                 &(struct sim_job){.name = "chatty", .every_ms = SECONDS(1), .work = {"exit=1"}});
+    sim_run(sim, SECONDS(520));
+    story_delete(sim->nodes[0], "chatty");
+    sim_run(sim, SECONDS(5));
+    restart_all(sim, SECONDS(1));
+}
+
 static void a_job_is_failing_until_it_ends_well_however_long_that_takes(void **state)
 {
     (void)state;
@@ -103,7 +116,7 @@ static void a_job_is_failing_until_it_ends_well_however_long_that_takes(void **s
     for (int i = 0; i < 20; i++, sim_run(sim, SECONDS(2)))
         story_run_now(node, "backup");
     assert_int_equal(counted(node, LEDGER_FAILED, "exit"), 20);
-    restart_all(sim, HOURS(3));
+    bury_and_restart(sim);
     sim_run(sim, SECONDS(5));
     const struct control_standing told = scrape(node).backup;
     assert_true(success_ms && told.last_success_ms == success_ms);
