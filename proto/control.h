@@ -80,7 +80,7 @@ struct control_request {
     size_t name_count;
     uint64_t from_number;
     const char *search, *node, *after; // may be NULL
-    bool conflicts, paused;
+    bool conflicts, paused, keepers;
     bool without_jobs;
 };
 

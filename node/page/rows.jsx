@@ -77,7 +77,7 @@ export function JobStrip({ job, lastDueMs }) {
         observer.observe(place.current);
         return () => observer.disconnect();
     }, []);
-    const load = (signal) => inTurn(() => ask("/v1/runs", { job, limit: STRIP_COUNT + 2, fields: RUN_FIELDS }, { signal }));
+    const load = (signal) => inTurn(() => ask("/v1/runs", { job, keepers: true, limit: STRIP_COUNT + 2, fields: RUN_FIELDS }, { signal }));
     const { answer } = useLoad(isSeen && `${job} ${lastDueMs}`, load, { on: endOf(job), everyMs: 60000 });
     kept.current = answer ?? kept.current;
     return <div ref={place} class="strip-place">{kept.current && <Strip runs={runsOf(kept.current)} />}</div>;

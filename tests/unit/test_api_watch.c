@@ -92,11 +92,30 @@ static void another_node_tells_of_its_own_runs_and_of_nothing_else(void **state)
     assert_int_equal(flood.left_out, WATCH_HEARD_PER_S + 1);
 }
 
+static void a_few_records_go_ahead_of_gossip_to_who_watches(void **state)
+{
+    (void)state;
+    const struct node_id other = support_room_meet(room, SUPPORT_NODE + 1, NULL);
+    watch_lease(&room->answers.watch, &other, room->self.now_ms + WATCH_LEASE_MS);
+    for (int i = 0; i < 2 * WATCH_RECORDS_PER_S; i++) {
+        struct definition definition = support_definition((char[]){(char)('a' + i), 0});
+        struct buffer envelope = {0};
+        definition.authority_number = authority_log_get_head(&room->self.authority).number;
+        (void)support_sign_definition(&room->paper.alice, &definition, &envelope);
+        const struct bytes record = buffer_view(&envelope);
+        support_client_ask(
+            room, (struct control_request){.kind = CONTROL_PUT, .records = &record, .record_count = 1});
+        buffer_deinit(&envelope);
+    }
+    assert_int_equal(support_room_count_said(room, &other, MESSAGE_RECORDS), WATCH_RECORDS_PER_S);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_ROOM_TEST(of_a_flood_failures_are_told_and_the_rest_is_counted),
         SUPPORT_ROOM_TEST(another_node_tells_of_its_own_runs_and_of_nothing_else),
+        SUPPORT_ROOM_TEST(a_few_records_go_ahead_of_gossip_to_who_watches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

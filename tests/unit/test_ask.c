@@ -37,6 +37,20 @@ static uint64_t ask_for_runs(void)
     return room->answers.count ? room->answers.items[0]->query : 0;
 }
 
+static void for_a_glance_only_the_keepers_are_asked(void **state)
+{
+    (void)state;
+    const struct control_request request = {
+        .kind = CONTROL_RUNS, .job = "main/backup", .run = "", .keepers = true};
+    for (uint8_t i = 1; i < 6; i++)
+        (void)support_room_meet(room, OTHER + i, NULL);
+    api_request(&room->api, CLIENT, &request);
+    size_t count = room->answers.peer_count;
+    assert_in_range(count, OWNER_KEEPER_COUNT - 1, OWNER_KEEPER_COUNT);
+    (void)ask_for_runs();
+    assert_int_equal(room->answers.peer_count, count + 6);
+}
+
 // The other node ran the due time `second` seconds after SUPPORT_WALL_MS, and tells of it.
 static void other_tells(uint64_t query, int64_t second, bool is_done)
 {
@@ -215,13 +229,10 @@ static void one_node_asks_so_much_at_a_time(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(an_answer_is_made_of_all_disks),
-        TEST(who_does_not_answer_in_time_is_named),
-        TEST(whose_link_breaks_is_waited_for_no_longer),
-        TEST(a_job_that_never_was_has_no_history),
-        TEST(a_record_with_many_rows_is_told_once),
-        TEST(how_a_job_went_last_its_owner_tells),
-        TEST(one_node_asks_so_much_at_a_time),
+        TEST(for_a_glance_only_the_keepers_are_asked), TEST(an_answer_is_made_of_all_disks),
+        TEST(who_does_not_answer_in_time_is_named),    TEST(whose_link_breaks_is_waited_for_no_longer),
+        TEST(a_job_that_never_was_has_no_history),     TEST(a_record_with_many_rows_is_told_once),
+        TEST(how_a_job_went_last_its_owner_tells),     TEST(one_node_asks_so_much_at_a_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -155,8 +155,9 @@ void api_queue_done(struct api *api, struct answer *answer);
 // api_watch.c
 void api_watch(struct api *api, uint64_t client, const struct control_request *request);
 void api_watch_told(struct api *api, const struct message_list *notes, const struct node_id *from);
-void api_watch_tick(struct api *api);                  // at the end of every step
-uint64_t api_watch_deadline_ms(const struct api *api); // UINT64_MAX: nothing waits to be told
+void api_watch_record(struct api *api, struct bytes record); // a person has given it here
+void api_watch_tick(struct api *api);                        // at the end of every step
+uint64_t api_watch_deadline_ms(const struct api *api);       // UINT64_MAX: nothing waits to be told
 
 // api_metrics.c
 void api_metrics(struct api *api, uint64_t client, const struct control_request *request);

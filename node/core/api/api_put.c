@@ -45,8 +45,10 @@ static void take_one(struct api *api, struct answer *answer, struct bytes record
     struct control_put *put = &answer->puts[answer->put_count++];
     struct intake_note note = {.text = refuse_record(api, record)};
     int outcome = note.text ? INTAKE_REFUSED : intake_record(api->intake, record, INTAKE_PERSON, &note);
-    if (outcome == 0)
+    if (outcome == 0) {
         fleet_spread(api->fleet, &note.id, record, NULL);
+        api_watch_record(api, record);
+    }
     // A person's does not wait for its signer, as a peer's does. What is known may be so since a moment ago,
     // and not on disk yet.
     api->self->rejected += outcome == INTAKE_SIGNER_UNKNOWN;

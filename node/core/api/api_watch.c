@@ -166,6 +166,14 @@ void api_watch_told(struct api *api, const struct message_list *notes, const str
     }
 }
 
+static void tell_peers(struct api *api, enum message_type type, struct bytes body)
+{
+    const struct watch *watch = &api->answers->watch;
+    for (size_t i = 0; i < watch->peer_count; i++)
+        if (!links_is_flooded(api->net, &watch->peers[i].id))
+            (void)links_send(api->net, &watch->peers[i].id, type, body);
+}
+
 static void pass_notes(struct api *api)
 {
     struct watch *watch = &api->answers->watch;
@@ -176,11 +184,21 @@ static void pass_notes(struct api *api)
     if (!watch->note_count)
         return;
     message_told_encode(&told, &body);
-    for (size_t i = 0; i < watch->peer_count; i++)
-        if (!links_is_flooded(api->net, &watch->peers[i].id))
-            (void)links_send(api->net, &watch->peers[i].id, MESSAGE_TOLD, buffer_view(&body));
+    tell_peers(api, MESSAGE_TOLD, buffer_view(&body));
     api_watch_told(api, &told.envelopes, &api->self->id);
     watch_clear(watch);
+    buffer_deinit(&body);
+}
+
+// Gossip takes some rounds, so what a person does by hand goes ahead of it to where somebody watches.
+void api_watch_record(struct api *api, struct bytes record)
+{
+    struct watch *watch = &api->answers->watch;
+    struct buffer body = {0};
+    if (!watch->peer_count || watch->record_count++ >= WATCH_RECORDS_PER_S)
+        return;
+    message_list_encode(&record, 1, &body);
+    tell_peers(api, MESSAGE_RECORDS, buffer_view(&body));
     buffer_deinit(&body);
 }
 
@@ -239,7 +257,7 @@ static void begin_second(struct api *api)
 {
     struct watch *watch = &api->answers->watch;
     watch->second_ms = api->self->now_ms;
-    watch->noted_count = watch->heard_count = 0;
+    watch->noted_count = watch->heard_count = watch->record_count = 0;
     if (watch->is_watched)
         look_at_members(api, false); // what this node thinks of itself is counted nowhere
     if (watch->is_watched && api->self->now_ms >= watch->renew_ms)

@@ -60,6 +60,7 @@ struct answer *answer_new(struct answers *answers, uint64_t client, const struct
     answer->duplicates = request->duplicates;
     answer->follow = request->follow;
     answer->local = request->local;
+    answer->keepers = request->keepers;
     *APPEND(answers->items, answers->count, answers->capacity) = answer;
     return answer;
 }

@@ -86,7 +86,7 @@ struct answer {
     struct hash cause; // WAIT: the order; WHY: the occurrence; BACKUP: the record told last
     int64_t at_ms;
     uint32_t limit, next_segment;
-    bool failed, duplicates, follow, local;
+    bool failed, duplicates, follow, local, keepers;
     bool run_is_known;              // LOGS: which run it is
     uint64_t output_bytes;          // LOGS: what the run said, where its end is known
     size_t unread_bytes;            // of a log: said since the client had last read all

@@ -14,6 +14,7 @@ enum {
     WATCH_NOTES_PER_S = 200,    // of this node
     WATCH_HEARD_PER_S = 500,    // of the whole fleet, by one who watches
     WATCH_SIZE_MAX = 32 * 1024, // of the notes that wait: one message
+    WATCH_RECORDS_PER_S = 8,    // that go ahead of gossip
     WATCH_PEER_COUNT_MAX = 64,
     WATCH_PACE_MS = 20,      // between two passings on; the first after a silence does not wait
     WATCH_LEFT_OUT_MS = 250, // the same where there is only to say that some were left out
@@ -36,9 +37,9 @@ struct watch {
     size_t peer_count, peer_capacity;
     struct bytes *notes; // owned, and what they point to: encoded replies
     size_t note_count, note_capacity, note_size;
-    uint32_t noted_count, heard_count; // in this second
-    uint64_t unnoted_count;            // left out here, and not said yet
-    uint64_t second_ms, passed_ms;     // monotonic: when this second began; when notes were last passed on
+    uint32_t noted_count, heard_count, record_count; // in this second
+    uint64_t unnoted_count;                          // left out here, and not said yet
+    uint64_t second_ms, passed_ms; // monotonic: when this second began; when notes were last passed on
 
     // While somebody watches at this node:
     bool is_watched;

@@ -142,7 +142,11 @@ static size_t ask_others(struct intake *intake, struct answer *answer, const str
                               .failed = query->failed};
     snprintf(ask.job, sizeof ask.job, "%s", query->job);
     memcpy(ask.run_prefix, query->run_prefix, sizeof ask.run_prefix);
-    return ask_all(intake, answer, &ask, NULL, 0);
+    const struct job *job = answer->keepers ? jobs_find(intake->jobs, answer->job) : NULL;
+    struct owner_rank keepers = {0};
+    if (job && job->row && !job->is_each)
+        owner_rank(intake->jobs, job, NULL, 0, &keepers);
+    return ask_all(intake, answer, &ask, keepers.nodes, keepers.count);
 }
 
 void ask_fleet(struct intake *intake, struct answer *answer, struct effect_query *query)
