@@ -101,19 +101,26 @@ class Signing(story.Story):
         node.start()
         terminal, its_end = pty.openpty()
         web = served.by_web(node, terminal=its_end)
-        for close in (lambda: os.close(terminal), lambda: os.close(its_end), web.close):
-            self.addCleanup(close)
+        for descriptor in (terminal, its_end):
+            self.addCleanup(os.close, descriptor)
         self.assertTrue(web.ask("/person/me")["is_sealed"])
         self.assertTrue(web.ask("/person/check", {"text": TEXT})["is_fine"])
-        body = json.dumps({"text": TEXT, "version": ""})
-        with web.connect() as connection, connection.makefile("rb") as answer:
-            connection.sendall(f"POST /person/apply HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {web.token}\r\n"
+
+        def begin(action, body):
+            connection = self.enterContext(web.connect())
+            connection.sendall(f"POST /person/{action} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {web.token}\r\n"
                                f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
             while b"passphrase" not in os.read(terminal, 1000):
                 pass
-            self.assertIn("passphrase", web.ask("/person/run", {"job": "any"}, 429)["end"]["text"])
-            os.write(terminal, b"correct horse\n")
-            self.assertIn(b" 200 ", answer.readline())
+            return connection
+
+        connection = begin("apply", json.dumps({"text": TEXT, "version": ""}))
+        self.assertIn("passphrase", web.ask("/person/run", {"job": "any"}, 429)["end"]["text"])
+        os.write(terminal, b"correct horse\n")
+        self.assertIn(b" 200 ", connection.recv(1000))
+        begin("run", '{"job": "lab/backup"}')
+        web.close()  # does not wait for who is being asked
+        self.assertEqual(node.runs(), [])
 
     def test_printed_records_count_once_they_are_posted_and_a_conflict_is_settled(self):
         node = self.fleet.node("one")

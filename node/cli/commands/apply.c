@@ -83,9 +83,9 @@ static void draft_step(struct session *session, struct step *step, const struct 
     struct definition *definition = &step->wanted->definition;
     const char *name = name_short_job(step->job);
     uint64_t stamp = sign_stamp(&session->signer);
+    struct job_change_base base;
     if (view->row) {
         job_yaml_print(&view->signed_.definition, name, &step->before);
-        struct job_change_base base;
         job_view_base(&session->trust, view, &base);
         job_change_follow(definition, &base, stamp);
         job_yaml_print(definition, name, &step->after);
@@ -94,6 +94,7 @@ static void draft_step(struct session *session, struct step *step, const struct 
     }
     definition->authority_number = session->signer.authority_number;
     definition_encode(definition, &step->record);
+    definition->settle_count = 0; // they lie in `base`
 }
 
 // So that what is signed follows what its author saw.
