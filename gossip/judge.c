@@ -123,7 +123,7 @@ static void note_size(struct gossip *gossip, struct members_node *node, const st
 void judge_acked(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
 {
     gossip->failures = 0;
-    node->attempts = 0;
+    node->attempts = node->stream_acks = 0;
     node->is_behind = false;
     roundtrip_add(&node->roundtrip, gossip->now_ms - ack->ping.sent_ms);
     note_clock(gossip, node, ack);
@@ -139,6 +139,7 @@ void judge_stream_acked(struct gossip *gossip, struct members_node *node, uint64
     if (members_is_self(&gossip->members, node) || node->state == MEMBERS_LEFT ||
         (node->state == MEMBERS_DEAD && sent_ms <= node->state_ms))
         return; // the ping is older than its death
+    node->stream_acks++;
     node->is_behind = false;
     members_hear(&gossip->members, node, sent_ms, true, gossip->now_ms);
     judge_review(gossip, node);

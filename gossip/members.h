@@ -82,8 +82,9 @@ struct members_node {
     struct address source;  // where its last datagram came from: tried too when it is silent elsewhere
     unsigned
         large_losses; // large pings in a row that it did not answer, though it did the small ones after them
-    uint64_t narrow_ms; // until then it is sent small packets only: large ones do not reach it
-    bool is_on_trial;   // the next ping is a large one, to see whether it arrives
+    uint64_t narrow_ms;   // until then it is sent small packets only: large ones do not reach it
+    bool is_on_trial;     // the next ping is a large one, to see whether it arrives
+    unsigned stream_acks; // in a row, without one by datagram between them; for people only
     struct roundtrip roundtrip;
     struct clock_offset clock;
     uint64_t clock_since_ms; // what was asked before then tells of a clock that was set since

@@ -109,6 +109,8 @@ static const struct codec_field MEMBER_FIELDS[] = {
     CODEC_ANY(15, struct control_member, isolated),
     RESOURCES_ROW(16, struct control_member, capacity),
     CODEC_TEXT(40, struct control_member, copy_address, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(80, struct control_member, only_streams),
+    CODEC_ANY(81, struct control_member, lacks_zones),
 };
 
 static const struct codec_field JOB_FIELDS[] = {

@@ -143,7 +143,9 @@ struct control_member {
     const char *address;
     struct labels labels;
     bool self, takes_work, clock_trusted, clock_known;
-    bool isolated; // only of oneself
+    bool isolated;     // only of oneself
+    bool only_streams; // it answers pings by TCP, and those by UDP no more
+    bool lacks_zones;  // all time zones, or one that a job goes by
     int64_t clock_offset_ms;
     enum member_confined confined;
     const char *version;

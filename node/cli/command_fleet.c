@@ -64,6 +64,10 @@ static const struct command_option STATUS[] = {
     {"node", NULL, false, "also all about this node: version, addresses, clock, disk"},
 };
 
+static const struct command_option DOCTOR[] = {
+    {"since", "TIME", false, "what was due since then, like 7d or yesterday 12:00 (default 24h)"},
+};
+
 static const struct command_option MEMBERS[] = {
     {"all", NULL, false, "also those that left"},
 };
@@ -144,6 +148,17 @@ static const struct command COMMANDS[] = {
         .example = "status",
         COMMAND_OPTIONS(STATUS),
         .run = commands_status,
+    },
+    {
+        .name = "doctor",
+        .arguments = {"[JOB]", 0, 1},
+        .help = "late? did not fire? failed? log incomplete? the cause, and what to type",
+        .example = "doctor backup --since 7d",
+        COMMAND_OPTIONS(DOCTOR),
+        .run = commands_doctor,
+        .details = "It looks at the agent, disk, clocks, ports, versions and time zones too, and\n"
+                   "changes nothing. What is marked ! needs a person, and makes it exit with 1;\n"
+                   "what is marked - is over, or was asked for. Ports are tried from this machine.\n",
     },
     {
         .name = "members",

@@ -14,6 +14,7 @@ int commands_cancel(const struct command_line *line);
 int commands_check(const struct command_line *line);
 int commands_clock(const struct command_line *line);
 int commands_completion(const struct command_line *line);
+int commands_doctor(const struct command_line *line);
 int commands_drain(const struct command_line *line);
 int commands_edit(const struct command_line *line);
 int commands_emit(const struct command_line *line);

@@ -125,10 +125,17 @@ class Namespaces:
 
     def block_datagrams(self, sender, receiver):
         """From now on no UDP of `sender` reaches `receiver`: it goes to an address nobody has. Streams go on."""
+        self._block(sender, receiver, "udp")
+
+    def block_streams(self, sender, receiver):
+        """The same of TCP; datagrams go on."""
+        self._block(sender, receiver, "tcp")
+
+    def _block(self, sender, receiver, protocol):
         name = self.name_of(sender)
         ip("-n", name, "neigh", "replace", "192.0.2.254", "lladdr", NOBODY, "dev", "eth0", "nud", "permanent")
         ip("-n", name, "route", "replace", "default", "via", "192.0.2.254", "dev", "eth0", "table", "100")
-        ip("-n", name, "rule", "add", "to", self.address_of(receiver), "ipproto", "udp", "lookup", "100")
+        ip("-n", name, "rule", "add", "to", self.address_of(receiver), "ipproto", protocol, "lookup", "100")
 
     def readdress(self, index, *addresses):
         """From now on the machine has these, like "198.51.100.7/24", and no others."""

@@ -17,7 +17,7 @@ static int wait_for(int socket, short events, uint64_t until_ms)
     for (;;) {
         uint64_t now_ms = clock_now_ms();
         struct pollfd waiting = {.fd = socket, .events = events};
-        int ready = now_ms < until_ms ? poll(&waiting, 1, (int)(until_ms - now_ms)) : 0;
+        int ready = poll(&waiting, 1, now_ms < until_ms ? (int)(until_ms - now_ms) : 0);
         if (ready == 0)
             return -ETIMEDOUT;
         if (ready > 0)
@@ -27,38 +27,59 @@ static int wait_for(int socket, short events, uint64_t until_ms)
     }
 }
 
-static int connect_to(int socket, const struct address *to)
+// The socket, which can be written once it is known what came of it; or -errno.
+static int begin(const struct address *to)
 {
     struct sockaddr_storage address;
     socklen_t size = to->ip_size == 4 ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
-    int error = 0;
-    socklen_t error_size = sizeof error;
+    int connection =
+        socket(to->ip_size == 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (connection < 0)
+        return -errno;
     socket_from_address(to, &address);
-    if (connect(socket, (const struct sockaddr *)&address, size) == 0)
-        return 0;
-    if (errno != EINPROGRESS)
-        return -errno;
-    int outcome = wait_for(socket, POLLOUT, clock_now_ms() + CALL_CONNECT_MS);
-    if (outcome)
-        return outcome;
-    if (getsockopt(socket, SOL_SOCKET, SO_ERROR, &error, &error_size) != 0)
-        return -errno;
+    if (connect(connection, (const struct sockaddr *)&address, size) == 0 || errno == EINPROGRESS)
+        return connection;
+    int error = errno;
+    close(connection);
     return -error;
+}
+
+static int outcome_of(int socket)
+{
+    int error = 0;
+    socklen_t size = sizeof error;
+    return getsockopt(socket, SOL_SOCKET, SO_ERROR, &error, &size) ? -errno : -error;
 }
 
 int call_open(const struct address *to, int *ret_socket)
 {
-    int family = to->ip_size == 4 ? AF_INET : AF_INET6;
-    int connection = socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int connection = begin(to);
     if (connection < 0)
-        return -errno;
-    int outcome = connect_to(connection, to);
-    if (outcome) {
+        return connection;
+    int outcome = wait_for(connection, POLLOUT, clock_now_ms() + CALL_CONNECT_MS);
+    if (outcome || (outcome = outcome_of(connection))) {
         close(connection);
         return outcome;
     }
     *ret_socket = connection;
     return 0;
+}
+
+void call_try_all(struct call_try *tries, size_t count)
+{
+    int sockets[CALL_TRY_COUNT_MAX];
+    assert(count <= COUNT_OF(sockets));
+    for (size_t i = 0; i < count; i++)
+        tries[i].outcome = sockets[i] = begin(&tries[i].to);
+    const uint64_t until_ms = clock_now_ms() + CALL_CONNECT_MS;
+    for (size_t i = 0; i < count; i++) {
+        if (sockets[i] < 0)
+            continue;
+        // When one has used up the time, the others have had as much.
+        int outcome = wait_for(sockets[i], POLLOUT, until_ms);
+        tries[i].outcome = outcome ? outcome : outcome_of(sockets[i]);
+        close(sockets[i]);
+    }
 }
 
 int call_send(int socket, struct buffer *data)
@@ -104,6 +125,6 @@ void call_finish(int socket)
     char scrap[512];
     ssize_t size = 1;
     shutdown(socket, SHUT_WR);
-    while (size > 0 && wait_for(socket, POLLIN, until_ms) == 0)
+    while (size > 0 && clock_now_ms() < until_ms && wait_for(socket, POLLIN, until_ms) == 0)
         size = recv(socket, scrap, sizeof scrap, 0);
 }

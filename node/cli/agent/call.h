@@ -10,6 +10,7 @@
 enum {
     CALL_CONNECT_MS = 4000,
     CALL_SEND_MS = 10000,
+    CALL_TRY_COUNT_MAX = 512, // half of the descriptors that a process mostly may have
     CALL_ROOM = 16 * 1024,
 };
 
@@ -20,6 +21,14 @@ struct call_data {
 
 // *ret_socket is the caller's to close.
 int call_open(const struct address *to, int *ret_socket) WARN_UNUSED;
+
+struct call_try {
+    struct address to;
+    int outcome; // as of call_open
+};
+// Connects to all at once and hangs up, within CALL_CONNECT_MS.
+void call_try_all(struct call_try *tries, size_t count);
+
 // Sends all of it and clears the buffer.
 int call_send(int socket, struct buffer *data) WARN_UNUSED;
 // What comes within `patience_ms`, at least one byte; of size 0 when the other side has closed.

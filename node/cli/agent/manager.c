@@ -130,6 +130,7 @@ static const struct manager MANAGERS[] = {
         .disable = "systemctl disable katydid.service",
         .stop = "systemctl stop katydid.service",
         .notice = "[ ! -d /run/systemd/system ] || systemctl daemon-reload",
+        .boot_link = "/etc/systemd/system/multi-user.target.wants/katydid.service",
         .log = "journalctl -u katydid",
     },
     {
@@ -145,6 +146,7 @@ static const struct manager MANAGERS[] = {
         .disable = "[ ! -L /etc/runlevels/default/katydid ] || rc-update del katydid default",
         .stop = "rc-service katydid stop",
         .notice = "true",
+        .boot_link = "/etc/runlevels/default/katydid",
         .log = "tail /var/log/katydid.log",
     },
     {
@@ -160,6 +162,7 @@ static const struct manager MANAGERS[] = {
         .disable = "/etc/init.d/katydid disable",
         .stop = "/etc/init.d/katydid stop; true",
         .notice = "true",
+        .boot_link = "/etc/rc.d/S95katydid",
         .log = "logread -e katydid",
     },
 };

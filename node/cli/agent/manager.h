@@ -21,6 +21,7 @@ struct manager {
     const char *program; // where a program is put that lies in no lasting place
     const char *enable, *disable, *start, *stop, *is_active; // shell lines
     const char *notice;                                      // one more: the file has changed
+    const char *boot_link;                                   // what `enable` makes
     const char *log;                                         // what a person types to read the agent's log
 };
 

@@ -29,7 +29,6 @@
 
 enum {
     PROBLEMS_TERM_MS = 3 * 24 * 3600 * 1000, // a term that ends so soon is said
-    PROBLEMS_WAIT_MS = 3600 * 1000,          // and a run that has had no turn for so long
 };
 
 struct found {
@@ -370,8 +369,6 @@ static void find_all(const struct api *api, uint64_t asked_ms, struct found *fou
     find_dead(api, found);
     find_unfit(api, found);
     find_silent(api, found);
-    find_failures(api, asked_ms, found);
-    find_complaints(api, asked_ms, found);
     find_terms(api, found);
     compare_zone_data(api, found);
     compare_names(api, found);
@@ -379,6 +376,9 @@ static void find_all(const struct api *api, uint64_t asked_ms, struct found *fou
     if (api->self->authority.has_fork)
         add_problem(found, about(CONTROL_OF_FLEET, ""),
                     "the root key signed two different entries with one number: find out who has it");
+    // Last, for they may be thousands and leave no place for the rest.
+    find_failures(api, asked_ms, found);
+    find_complaints(api, asked_ms, found);
 }
 
 void problems_find(const struct api *api, uint64_t asked_ms, struct problems *ret)

@@ -12,6 +12,7 @@ struct api;
 enum {
     PROBLEMS_COUNT_MAX = 16, // of more the last place says how many
     PROBLEMS_TEXT_ROOM = 512,
+    PROBLEMS_WAIT_MS = 3600 * 1000, // a run that has had no turn for so long is one
 };
 
 struct problems {

@@ -238,6 +238,11 @@ bool fleet_is_history(const struct fleet *fleet, const struct directory_node *no
     return is_absent(state) && (node->has_lost_name || is_forgotten);
 }
 
+static bool lacks_zones(const struct member_zones *zones)
+{
+    return zones->knows_none || zones->unknown[0];
+}
+
 static void show_self(const struct fleet *fleet, struct control_member *member,
                       char address[ADDRESS_TEXT_ROOM])
 {
@@ -252,11 +257,13 @@ static void show_self(const struct fleet *fleet, struct control_member *member,
     member->confined = fleet->self->confined;
     member->version = fleet->self->version;
     member->generation = fleet->self->generation;
+    member->lacks_zones = lacks_zones(&fleet->self->zones.known);
 }
 
 static void show_other(const struct fleet *fleet, const struct members_node *node,
                        struct control_member *member, char address[ADDRESS_TEXT_ROOM])
 {
+    const unsigned chance_max = 2; // so many in a row may be lost on any link
     struct address reached;
     if (members_address(node, &reached))
         address_print(&reached, address);
@@ -266,6 +273,8 @@ static void show_other(const struct fleet *fleet, const struct members_node *nod
     member->version = node->version;
     member->generation = node->generation;
     member->silent_ms = fleet->self->now_ms - MAX_OF(node->heard_ms, fleet->self->booted_ms);
+    member->only_streams = node->stream_acks > chance_max;
+    member->lacks_zones = lacks_zones(&node->zones);
     member->clock_known = node->clock.known;
     member->clock_offset_ms = node->clock.known ? node->clock.offset_ms : 0;
 }

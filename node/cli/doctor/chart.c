@@ -1,0 +1,118 @@
+#include "node/cli/doctor/chart.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "crdt/stamp.h"
+#include "node/cli/agent/last_run.h"
+#include "node/core/calendar/instant.h"
+
+// Patterns that fit many jobs wait for none of them.
+static void take_upstreams(struct chart *chart, struct checkup *checkup,
+                           const struct definition_trigger *trigger)
+{
+    if (trigger->kind != DEFINITION_AFTER || trigger->outcome != DEFINITION_OUTCOME_OK)
+        return;
+    for (size_t i = 0; i < trigger->job_count; i++)
+        if (!strpbrk(trigger->jobs[i], "*?["))
+            *APPEND(chart->upstreams, chart->upstream_count, chart->upstream_capacity) =
+                checkup_keep(checkup, trigger->jobs[i]);
+}
+
+void chart_init(struct chart *chart, struct checkup *checkup, const struct job_view *view)
+{
+    const struct definition *definition = &view->signed_.definition;
+    const char *job = checkup_keep(checkup, view->job);
+    *chart = (struct chart){
+        .job = job,
+        .name = name_short_job(job),
+        .problem = checkup_keep_sentence(checkup, view->row->problem),
+        .is_paused = view->row->paused,
+        .is_wrong = last_run_is_wrong(view->row) && !view->row->paused,
+        .is_spread = definition->spread == DEFINITION_SPREAD_ALL || definition->parts.kind,
+        .last_status = view->row->last_status,
+        .last_due_ms = view->row->last_due_ms,
+        .version = definition->version,
+        .output_limit_bytes =
+            definition->output_limit_bytes ? definition->output_limit_bytes : LIMIT_OUTPUT_SIZE_DEFAULT,
+        .changed_ms = stamp_wall_ms(definition->stamp),
+        .keep_runs = definition->keep_runs ? definition->keep_runs : DEFINITION_KEEP_RUNS_DEFAULT};
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        take_upstreams(chart, checkup, &definition->triggers[i]);
+}
+
+void chart_deinit(struct chart *chart)
+{
+    free(chart->upstreams);
+    free(chart->rows);
+}
+
+static void keep_row(struct chart *chart, struct checkup *checkup, struct control_run row)
+{
+    row.job = chart->job;
+    row.node = checkup_keep(checkup, row.node);
+    row.reason = checkup_keep_sentence(checkup, row.reason);
+    row.owner = row.trigger_text = row.part_text = "";
+    *APPEND(chart->rows, chart->row_count, chart->row_capacity) = row;
+}
+
+// Where there are more due times than are asked for, the oldest are left out, and that is said.
+void chart_ask_rows(struct chart *chart, struct checkup *checkup)
+{
+    struct control_reply reply;
+    size_t count = 0;
+    checkup_send(checkup, &(struct control_request){
+                              .kind = CONTROL_RUNS, .job = chart->job, .limit = CHART_ROW_COUNT_MAX});
+    while (checkup_next(checkup, CONTROL_REPLY_RUN, &reply)) {
+        keep_row(chart, checkup, reply.is.run);
+        count += !reply.is.run.is_part;
+    }
+    const int64_t oldest_ms = count ? chart->rows[chart->row_count - 1].due_ms : 0;
+    if (!checkup->job || oldest_ms <= checkup->since_ms)
+        return;
+    if (count == CHART_ROW_COUNT_MAX)
+        report_unseen(&checkup->report, "runs before %s (only the last %zu are read)",
+                      checkup_time(checkup, oldest_ms).text, count);
+    else if (count >= chart->keep_runs)
+        report_unseen(&checkup->report, "any runs before %s (the job keeps its last %u, with their logs)",
+                      checkup_time(checkup, oldest_ms).text, chart->keep_runs);
+}
+
+bool chart_is_of_interest(const struct chart *chart, const struct checkup *checkup,
+                          const struct control_run *row)
+{
+    return row->last_due_ms >= checkup->since_ms ||
+           (chart->is_wrong && row->last_due_ms >= chart->last_due_ms);
+}
+
+// A part may have to wait for the others, and a backfill is late by its nature.
+int64_t chart_late_ms(const struct control_run *row, int64_t now_ms)
+{
+    const int64_t start_ms = row->started_ms ? row->started_ms : row->status == LEDGER_OPEN ? now_ms : 0;
+    const bool is_backfill =
+        strstr(row->reason, "backfill") ||
+        (!hash_is_zero(&row->cause) && row->claimed_ms > row->due_ms + CHART_LATE_MS && row->attempt == 1);
+    if (!row->has_run || row->is_part || row->count > 1 || is_backfill)
+        return 0;
+    return MAX_OF(start_ms - row->due_ms - (int64_t)row->jitter_ms, 0);
+}
+
+bool chart_has_failed(enum ledger_status status)
+{
+    return status == LEDGER_FAILED || status == LEDGER_TIMEOUT || status == LEDGER_LOST;
+}
+
+bool chart_has_not_fired(enum ledger_status status)
+{
+    return status == LEDGER_DENIED || status == LEDGER_BLOCKED || status == LEDGER_MISSED ||
+           status == LEDGER_SKIPPED;
+}
+
+void chart_advise_why(const struct chart *chart, struct checkup *checkup, const struct control_run *row)
+{
+    char due[INSTANT_TEXT_SIZE];
+    instant_print(row->last_due_ms, due);
+    if (row->last_due_ms % 1000 == 0)
+        memcpy(strchr(due, '.'), "Z", 2);
+    report_command(&checkup->report, "katydid why %s %s", chart->name, due);
+}

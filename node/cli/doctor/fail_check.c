@@ -1,0 +1,157 @@
+#include "node/cli/doctor/fail_check.h"
+
+#include <string.h>
+
+#include "node/cli/agent/last_run.h"
+#include "node/core/ledger/streak.h"
+#include "node/io/clock.h"
+
+struct failures {
+    const struct control_run *newest;
+    const struct control_run *first; // of those in a row with it
+    const struct control_run *good;  // the run before that; NULL: none is on record
+    uint64_t row_count;              // due times from the first to the newest
+    uint64_t count;                  // due times in the time that is looked at
+};
+
+// No command runs for a whole: its parts tell where and how.
+static bool is_failure(const struct control_run *row)
+{
+    return chart_has_failed(row->status) && !row->part_count;
+}
+
+// A whole may fail though none of its parts ran and failed.
+static const struct control_run *find_newest(const struct checkup *checkup, const struct chart *chart)
+{
+    for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
+        if (!chart_has_failed(row->status) || !chart_is_of_interest(chart, checkup, row))
+            continue;
+        for (const struct control_run *part = row + 1; part < chart->rows + chart->row_count && part->is_part;
+             part++)
+            if (row->part_count && is_failure(part))
+                return part;
+        return row;
+    }
+    return NULL;
+}
+
+// Of a job on several nodes, what goes well elsewhere ends no row of failures.
+static struct failures count_failures(const struct checkup *checkup, const struct chart *chart,
+                                      const struct control_run *newest)
+{
+    struct failures failures = {.newest = newest, .first = newest, .row_count = 1, .count = 1};
+    int64_t counted_ms = newest->due_ms;
+    for (const struct control_run *row = newest + 1; row < chart->rows + chart->row_count; row++) {
+        bool is_alike =
+            !chart->is_spread || (row->due_ms != newest->due_ms && strcmp(row->node, newest->node) == 0);
+        if (!failures.good && row->status == LEDGER_OK && is_alike)
+            failures.good = row;
+        if (!is_failure(row) || (chart->is_spread && row->due_ms == counted_ms))
+            continue;
+        counted_ms = row->due_ms;
+        failures.count += row->due_ms >= checkup->since_ms;
+        failures.row_count += !failures.good;
+        failures.first = failures.good ? failures.first : row;
+    }
+    return failures;
+}
+
+// " only on pi1 (ok on nas)", " on pi1 and nas alike", " on pi1".
+static struct print_text describe_where(const struct chart *chart, const struct failures *failures)
+{
+    const char *node = failures->newest->node, *also = NULL, *well = NULL;
+    for (const struct control_run *row = chart->rows; node[0] && row < chart->rows + chart->row_count;
+         row++) {
+        if (!row->node[0] || strcmp(row->node, node) == 0)
+            continue;
+        if (!also && is_failure(row) && row->due_ms >= failures->first->due_ms)
+            also = row->node;
+        // That it went well before a change, or before it last did on this node, says nothing of nodes.
+        if (!well && row->status == LEDGER_OK &&
+            (row->due_ms >= failures->first->due_ms ||
+             (row == failures->good && row->started_ms >= chart->changed_ms)))
+            well = row->node;
+    }
+    if (also && well)
+        return print_format(" on %s and %s, not on %s", node, also, well);
+    if (also)
+        return print_format(" wherever it ran (%s, %s)", node, also);
+    if (well)
+        return print_format(" only on %s (ok on %s)", node, well);
+    return print_format("%s%s", node[0] ? " on " : "", node);
+}
+
+static struct print_text describe_change(const struct checkup *checkup, const struct chart *chart,
+                                         const struct failures *failures)
+{
+    const struct control_run *good = failures->good;
+    const int64_t first_ms = MAX_OF(failures->first->started_ms, failures->first->due_ms);
+    const struct print_text changed = checkup_time(checkup, chart->changed_ms);
+    if (chart->changed_ms > MAX_OF(failures->newest->started_ms, failures->newest->due_ms))
+        return print_format("; it was changed since, and has not run yet");
+    if (good && good->started_ms < chart->changed_ms && chart->changed_ms <= first_ms)
+        return print_format("; that began with version %llu, of %s", (unsigned long long)chart->version,
+                            changed.text);
+    return print_format("%s", good || failures->row_count == 1 ? "" : "; no run on record went well");
+}
+
+// What the shell and the kernel mean by their numbers.
+static const char *gloss(const struct control_run *row)
+{
+    if (row->status != LEDGER_FAILED)
+        return "";
+    if (row->exit_code == 126 || row->exit_code == 127)
+        return row->exit_code == 127 ? " (a command was not found)" : " (a command is not executable)";
+    return "";
+}
+
+static struct print_text describe_how(const struct control_run *row)
+{
+    if (row->status == LEDGER_TIMEOUT && strncmp(row->reason, "time limit", 10) == 0)
+        return print_format("it was ended by its time limit, after %s",
+                            print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text);
+    const char *status =
+        row->status == LEDGER_FAILED && row->reason[0] ? "" : ledger_status_text(row->status);
+    struct print_text how =
+        print_format("%s%s%s%s", status, status[0] && row->reason[0] ? ", " : "", row->reason, gloss(row));
+    name_trim(how.text);
+    return how;
+}
+
+static void advise(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
+{
+    const char *channel = definition_channel_name(chart->job);
+    if (channel)
+        report_command(&checkup->report, "katydid notify test %s", channel);
+    else if (row->output_bytes && !row->part_count)
+        report_command(&checkup->report, "katydid logs %s", print_hex(&row->run, CHART_RUN_ID_SIZE).text);
+    else
+        chart_advise_why(chart, checkup, row);
+}
+
+void fail_check_job(struct checkup *checkup, const struct chart *chart)
+{
+    const struct control_run *row = find_newest(checkup, chart);
+    if (!row)
+        return;
+    const struct failures failures = count_failures(checkup, chart, row);
+    const bool still_fails =
+        (chart->is_wrong && chart_has_failed(chart->last_status)) || streak_is_told(chart->problem);
+    const uint64_t count = still_fails ? failures.row_count : failures.count;
+    const struct print_text line =
+        row->output_bytes && !row->part_count && checkup_has_time(checkup)
+            ? last_run_ask_line(&checkup->client, &row->run, clock_now_ms() + CHART_READ_MS)
+            : print_format("%s", "");
+    const struct print_text at = checkup_time(checkup, still_fails ? failures.first->due_ms : row->due_ms);
+    const struct print_text when = count == 1
+                                       ? print_format("at %s", at.text)
+                                       : print_format("%llu times%s %s", (unsigned long long)count,
+                                                      still_fails ? " in a row since" : ", last at", at.text);
+    report_add(&checkup->report, &(struct report_finding){"failed", still_fails, chart->job, NULL, line.text},
+               "%s failed %s,%s: %s%s", chart->name, when.text, describe_where(chart, &failures).text,
+               describe_how(row).text,
+               still_fails                       ? describe_change(checkup, chart, &failures).text
+               : chart->last_status == LEDGER_OK ? "; it is well again"
+                                                 : "");
+    advise(checkup, chart, row);
+}

@@ -1,0 +1,205 @@
+#include "node/cli/doctor/fire_check.h"
+
+#include <string.h>
+
+#include "crdt/stamp.h"
+#include "node/cli/doctor/host_check.h"
+#include "node/core/job/jobs.h"
+#include "node/core/ledger/streak.h"
+
+static bool begins(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+// ---- what holds it now ----
+
+bool fire_check_is_stuck(const struct chart *chart)
+{
+    if (chart->is_paused)
+        return streak_is_told(chart->problem);
+    return chart->blocker || (chart->problem[0] && !begins(chart->problem, "blackout"));
+}
+
+// Machines that are away or unfit have findings of their own; what no machine can mend is the definition's.
+static void advise_problem(struct checkup *checkup, const struct chart *chart)
+{
+    static const char *const OF_MEMBERS[] = {" is away",       " is drained",    " has a full disk",
+                                             " takes no work", " was not heard", "clock"};
+    const char *problem = chart->problem;
+    bool is_of_members = false;
+    for (size_t i = 0; i < COUNT_OF(OF_MEMBERS); i++)
+        is_of_members |= strstr(problem, OF_MEMBERS[i]) != NULL;
+    if (streak_is_told(problem))
+        report_command(&checkup->report, "katydid resume %s", chart->name);
+    else if (begins(problem, "blackout"))
+        report_command(&checkup->report, "katydid next %s", chart->name);
+    else if (strstr(problem, "tzdata"))
+        host_check_advise_zones(checkup);
+    else if (begins(problem, JOBS_DENIED) && strstr(problem, "signer"))
+        report_command(&checkup->report, "katydid key list");
+    else if (is_of_members || strstr(problem, "time zone"))
+        report_command(&checkup->report, "katydid members");
+    else
+        report_command(&checkup->report, "katydid edit %s", chart->name);
+}
+
+// "by ann since Sun 02:30: the disk is being replaced", of the first pause that holds.
+static struct print_text describe_pause(struct checkup *checkup, const struct trust *trust,
+                                        const struct job_view *view)
+{
+    struct print_text text = {""};
+    for (size_t i = 0; view->row && i < view->row->pause_count && !text.text[0]; i++) {
+        struct trust_pause opened = {0};
+        const struct pause *pause = &opened.pause;
+        if (trust_open_pause(trust, view->job, view->row->pauses[i], &opened) == COMMAND_DONE &&
+            (!pause->until_ms || pause->until_ms > checkup->now_ms))
+            text = print_format(
+                " by %s %s %s%s%s", opened.signer, pause->until_ms ? "until" : "since",
+                checkup_time(checkup, pause->until_ms ? pause->until_ms : stamp_wall_ms(pause->stamp)).text,
+                pause->note ? ": " : "", pause->note ? pause->note : "");
+        trust_close_pause(&opened);
+    }
+    name_trim(text.text);
+    return text;
+}
+
+static void tell_pause(struct checkup *checkup, const struct trust *trust, const struct chart *chart)
+{
+    struct job_view view = {0};
+    bool is_open = !checkup->is_mute &&
+                   job_view_open_or_none(&checkup->client, trust, chart->job, &view) == COMMAND_DONE;
+    report_add(&checkup->report, &(struct report_finding){.kind = "not_fired", .job = chart->job},
+               "%s does not fire: it is paused%s", chart->name,
+               is_open ? describe_pause(checkup, trust, &view).text : "");
+    report_command(&checkup->report, "katydid resume %s", chart->name);
+    job_view_close(&view);
+}
+
+static void tell_standing(struct checkup *checkup, const struct trust *trust, const struct chart *chart)
+{
+    const struct report_finding finding = {
+        .kind = "not_fired", .job = chart->job, .needs_person = fire_check_is_stuck(chart)};
+    const struct chart *blocker = chart->blocker;
+    if (chart->is_paused && !finding.needs_person) {
+        tell_pause(checkup, trust, chart);
+    } else if (chart->problem[0]) {
+        report_add(&checkup->report, &finding, "%s %s not fire: %s", chart->name,
+                   chart->alike_count
+                       ? print_format("and %s do", print_count(chart->alike_count, "more job").text).text
+                       : "does",
+                   chart->problem);
+        advise_problem(checkup, chart);
+    } else if (blocker) {
+        report_add(&checkup->report, &finding, "%s did not fire: it runs after %s ends ok, and that %s",
+                   chart->name, blocker->name,
+                   blocker->is_wrong
+                       ? print_format("ended as %s at %s", ledger_status_text(blocker->last_status),
+                                      checkup_time(checkup, blocker->last_due_ms).text)
+                             .text
+                       : "does not fire either");
+        report_command(&checkup->report, "katydid doctor %s", blocker->name);
+    }
+}
+
+// ---- what was ----
+
+enum hindrance { DENIED, BLOCKED, ALL_OFF, MISSED, BUSY, PAUSED, BLACKOUT, SKIPPED, HINDRANCE_COUNT };
+
+static enum hindrance hindrance_of(const struct control_run *row)
+{
+    if (row->status == LEDGER_DENIED || row->status == LEDGER_BLOCKED)
+        return row->status == LEDGER_DENIED ? DENIED : BLOCKED;
+    if (row->status == LEDGER_MISSED)
+        return begins(row->reason, "no node was there") ? ALL_OFF : MISSED;
+    if (begins(row->reason, "busy"))
+        return BUSY;
+    return begins(row->reason, "paused") ? PAUSED : begins(row->reason, "blackout") ? BLACKOUT : SKIPPED;
+}
+
+struct tally { // of due times with one hindrance
+    const struct control_run *newest;
+    uint64_t count;
+};
+
+// The run that was going on at that due time; NULL: it is not among the rows.
+static const struct control_run *find_running(const struct chart *chart, int64_t at_ms)
+{
+    for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++)
+        if (row->started_ms && row->started_ms <= at_ms &&
+            (row->status == LEDGER_OPEN || row->ended_ms >= at_ms))
+            return row;
+    return NULL;
+}
+
+static struct print_text explain_busy(const struct checkup *checkup, const struct control_run *running)
+{
+    const bool goes_on = running->status == LEDGER_OPEN;
+    const int64_t span_ms = (goes_on ? checkup->now_ms : running->ended_ms) - running->started_ms;
+    return print_format("busy: its run of %s %s %s", checkup_time(checkup, running->due_ms).text,
+                        goes_on ? "has been going on for" : "took", print_duration(MAX_OF(span_ms, 0)).text);
+}
+
+// "": its reason says it best.
+static struct print_text explain(const struct control_run *row, enum hindrance hindrance)
+{
+    const char *given_up = strstr(row->reason, " had claimed it and gave it up");
+    struct print_text text = {""};
+    if (hindrance == ALL_OFF)
+        text = print_format("every node that may run it was off, and it was too late to catch up");
+    else if (given_up)
+        text = print_format("the agent of %.*s was down or stood still until it was too late",
+                            (int)(given_up - row->reason), row->reason);
+    else if (hindrance == DENIED && row->node[0])
+        text = print_format("on %s, %s", row->node, row->reason);
+    name_trim(text.text);
+    return text;
+}
+
+static void tell_tally(struct checkup *checkup, const struct chart *chart, enum hindrance hindrance,
+                       struct tally tally)
+{
+    const struct control_run *row = tally.newest;
+    const struct control_run *running = hindrance == BUSY ? find_running(chart, row->last_due_ms) : NULL;
+    const struct report_finding finding = {.kind = "not_fired",
+                                           .job = chart->job,
+                                           .needs_person = chart->is_wrong &&
+                                                           chart->last_status == row->status &&
+                                                           row->last_due_ms >= chart->last_due_ms};
+    const struct print_text cause = running ? explain_busy(checkup, running) : explain(row, hindrance);
+    report_add(&checkup->report, &finding, "%s did not fire %sat %s: %s", chart->name,
+               tally.count > 1 ? print_format("%llu times, last ", (unsigned long long)tally.count).text : "",
+               checkup_time(checkup, row->last_due_ms).text, cause.text[0] ? cause.text : row->reason);
+    if (running && running->status == LEDGER_OPEN && !running->part_count)
+        report_command(&checkup->report, "katydid logs %s", print_hex(&running->run, CHART_RUN_ID_SIZE).text);
+    else if (hindrance == ALL_OFF && finding.needs_person)
+        report_command(&checkup->report, "katydid run %s", chart->name);
+    else
+        chart_advise_why(chart, checkup, row);
+}
+
+// What still holds it has been told, and is not told again for each due time.
+static bool is_told(const struct chart *chart, enum hindrance hindrance)
+{
+    if (hindrance == PAUSED)
+        return chart->is_paused;
+    if (hindrance == BLACKOUT)
+        return begins(chart->problem, "blackout");
+    return (hindrance == DENIED || hindrance == BLOCKED) && chart->problem[0] && fire_check_is_stuck(chart);
+}
+
+void fire_check_job(struct checkup *checkup, const struct trust *trust, const struct chart *chart)
+{
+    struct tally tallies[HINDRANCE_COUNT] = {0};
+    tell_standing(checkup, trust, chart);
+    for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
+        if (row->is_part || !chart_has_not_fired(row->status) || !chart_is_of_interest(chart, checkup, row))
+            continue;
+        struct tally *tally = &tallies[hindrance_of(row)];
+        tally->newest = tally->newest ? tally->newest : row;
+        tally->count += MAX_OF(row->count, (uint64_t)1);
+    }
+    for (enum hindrance hindrance = 0; hindrance < HINDRANCE_COUNT; hindrance++)
+        if (tallies[hindrance].newest && !is_told(chart, hindrance))
+            tell_tally(checkup, chart, hindrance, tallies[hindrance]);
+}

@@ -1,0 +1,211 @@
+#include "node/cli/doctor/host_check.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "node/cli/agent/manager.h"
+#include "node/cli/agent/option.h"
+#include "node/io/file.h"
+
+enum {
+    PROC_SIZE_MAX = 64 * 1024,
+    ROOM_BYTES_MIN = 256 * 1024 * 1024, // as much as a node ever stores; of a small disk a twentieth will do
+    ROOM_SHARE_MIN = 20,
+};
+
+static const struct report_finding AGENT = {.kind = "agent", .needs_person = true};
+
+// The service manager that has a file for this node; NULL: none.
+static const struct manager *find_service(const struct checkup *checkup)
+{
+    const struct manager *manager = manager_find_running();
+    char *path = realpath(checkup->client.directory, NULL);
+    bool serves = manager && path && manager_serves(manager, path);
+    free(path);
+    return serves ? manager : NULL;
+}
+
+// ---- the agent ----
+
+static bool is_port_taken(int type)
+{
+    const struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(OPTION_PORT_DEFAULT)};
+    const int reuse = type == SOCK_STREAM; // connections that linger are in nobody's way
+    int probe = socket(AF_INET, type | SOCK_CLOEXEC, 0);
+    if (probe < 0)
+        return false;
+    bool is_taken = setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof reuse) == 0 &&
+                    bind(probe, (const struct sockaddr *)&any, sizeof any) != 0 && errno == EADDRINUSE;
+    close(probe);
+    return is_taken;
+}
+
+void host_check_absent(struct checkup *checkup)
+{
+    const struct manager *service = find_service(checkup);
+    struct report *report = &checkup->report;
+    if (service) {
+        report_add(report, &AGENT, "the agent does not run, so no job starts on this machine; `%s` says why",
+                   service->log);
+        report_command(report, "%s", service->start);
+    } else {
+        report_add(report, &AGENT, "the agent does not run, so no job starts on this machine");
+        report_command(report, "katydid agent");
+    }
+    if (!is_port_taken(SOCK_STREAM) && !is_port_taken(SOCK_DGRAM))
+        return;
+    report_add(report, &(struct report_finding){.kind = "port"},
+               "another program has port %d, which the agent takes unless it is given --listen",
+               OPTION_PORT_DEFAULT);
+    report_command(report, "ss -lntup sport = :%d", OPTION_PORT_DEFAULT);
+}
+
+// Who listens at the other end; 0: not known.
+static pid_t find_runner(const struct checkup *checkup)
+{
+    struct ucred peer = {0};
+    socklen_t size = sizeof peer;
+    return getsockopt(checkup->client.socket, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 ? peer.pid : 0;
+}
+
+// "" where it cannot be read. free() it.
+static char *read_proc(struct print_text path)
+{
+    struct buffer text = {0};
+    if (file_load(path.text, PROC_SIZE_MAX, &text))
+        buffer_clear(&text);
+    buffer_add_u8(&text, 0);
+    char *copy = base_copy_text((const char *)text.data);
+    buffer_deinit(&text);
+    return copy;
+}
+
+// The runner's children are the network process and jobs, and a job may be frozen on purpose.
+static bool is_stopped_like(long pid, const char *name)
+{
+    char *own = read_proc(print_format("/proc/%ld/comm", pid)),
+         *stat = read_proc(print_format("/proc/%ld/stat", pid));
+    const char *state = strrchr(stat, ')');
+    bool is_stopped = strncmp(own, name, strcspn(name, "\n")) == 0 && state && strncmp(state, ") T", 3) == 0;
+    free(own);
+    free(stat);
+    return is_stopped;
+}
+
+bool host_check_stopped(struct checkup *checkup)
+{
+    const long runner = find_runner(checkup);
+    char *name = read_proc(print_format("/proc/%ld/comm", runner));
+    char *children = read_proc(print_format("/proc/%ld/task/%ld/children", runner, runner)), *rest = children;
+    struct print_text stopped = {""};
+    for (long pid = runner; pid > 0 && name[0]; pid = strtol(rest, &rest, 10))
+        if (is_stopped_like(pid, name))
+            stopped = print_format("%s %ld", stopped.text, pid);
+    free(name);
+    free(children);
+    if (!stopped.text[0])
+        return false;
+    report_add(&checkup->report, &AGENT,
+               "the agent was stopped by a signal, as by Ctrl-Z, so no job starts on this machine");
+    report_command(&checkup->report, "kill -CONT%s", stopped.text);
+    return true;
+}
+
+void host_check_mute(struct checkup *checkup)
+{
+    const struct manager *service = find_service(checkup);
+    const char *said = checkup->client.end.text;
+    const long runner = find_runner(checkup);
+    if (checkup->is_mute || !said[0])
+        report_add(&checkup->report, &AGENT,
+                   "the agent runs but has not answered for %s: it hangs, perhaps on its disk, or the "
+                   "machine is overloaded",
+                   print_duration(CHECKUP_SILENCE_MS).text);
+    else
+        report_add(&checkup->report, &AGENT, "the agent runs but tells nothing: %s", said);
+    if (service)
+        report_command(&checkup->report, "%s", service->log);
+    else
+        report_command(&checkup->report, "ps -o pid,stat,wchan,args -p %ld --ppid %ld", runner, runner);
+}
+
+// ---- the machine ----
+
+// The database may have been given a disk of its own. free() it.
+static char *store_path(const struct checkup *checkup)
+{
+    return print_new("%s/net", checkup->client.directory);
+}
+
+void host_check_advise_disk(struct checkup *checkup)
+{
+    struct buffer quoted = {0};
+    char *path = store_path(checkup);
+    buffer_add_quoted(&quoted, path);
+    report_command(&checkup->report, "df -h %.*s", (int)quoted.size, (const char *)quoted.data);
+    buffer_deinit(&quoted);
+    free(path);
+}
+
+void host_check_disk(struct checkup *checkup)
+{
+    struct statvfs disk;
+    char *path = store_path(checkup);
+    bool is_known = statvfs(path, &disk) == 0 && disk.f_blocks;
+    free(path);
+    if (!is_known) {
+        report_unseen(&checkup->report, "room on the disk");
+        return;
+    }
+    const uint64_t room_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+    const struct report_finding finding = {.kind = "disk", .needs_person = true};
+    if (disk.f_flag & ST_RDONLY) {
+        report_add(&checkup->report, &finding,
+                   "the disk of this node is read-only; the kernel makes it so after errors");
+        report_command(&checkup->report, "dmesg");
+    } else if (room_bytes < ROOM_BYTES_MIN && disk.f_bavail < disk.f_blocks / ROOM_SHARE_MIN) {
+        report_add(&checkup->report, &finding,
+                   "the disk of this node has %s left; when it is full, the node takes no work",
+                   room_bytes ? print_format("only %s", print_size(room_bytes).text).text : "no room");
+        host_check_advise_disk(checkup);
+    } else {
+        report_well(&checkup->report, "disk (%s free)", print_size(room_bytes).text);
+    }
+}
+
+void host_check_boot(struct checkup *checkup)
+{
+    const struct manager *service = find_service(checkup);
+    const struct report_finding finding = {.kind = "boot"};
+    if (service && file_is_there(AT_FDCWD, service->boot_link)) {
+        report_well(&checkup->report, "starts at boot");
+    } else if (service) {
+        report_add(&checkup->report, &finding, "the agent will not start at boot: its service is disabled");
+        report_command(&checkup->report, "%s", service->enable);
+    } else if (manager_find_running() && geteuid() == 0) {
+        report_add(&checkup->report, &finding,
+                   "no service starts this agent at boot; end it if it runs by hand, and then:");
+        report_command(&checkup->report, "katydid service install");
+    } else {
+        report_unseen(&checkup->report, "whether the agent starts at boot");
+    }
+}
+
+void host_check_advise_zones(struct checkup *checkup)
+{
+    static const struct {
+        const char *sign, *command;
+    } PACKAGERS[] = {{"/usr/bin/dnf", "dnf install tzdata"},
+                     {"/etc/alpine-release", "apk add --upgrade tzdata"},
+                     {"/bin/opkg", "opkg install zoneinfo-all"}};
+    const char *command = "apt-get install tzdata";
+    for (size_t i = 0; i < COUNT_OF(PACKAGERS); i++)
+        command = access(PACKAGERS[i].sign, F_OK) == 0 ? PACKAGERS[i].command : command;
+    report_command(&checkup->report, "%s", command);
+}

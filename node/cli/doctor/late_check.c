@@ -1,0 +1,184 @@
+#include "node/cli/doctor/late_check.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/output/turn.h"
+#include "node/core/api/problems.h"
+
+enum {
+    STORY_AROUND_MS = 100 * 1000, // `why` tells at least so much around the instant it is asked for
+    NOTICED_MS = 60 * 1000,       // a death, at the latest
+    SLACK_MS = 1000,              // between what made way for a run and its start
+};
+
+// What a line of the story says of a late start; the earlier row is the deeper cause.
+static const struct {
+    const char *words;
+    bool is_of_its_node; // counts only where the node that ran it wrote it
+    const char *before,
+        *after; // the node that wrote the line; NULL: `before`, then the line from its colon on
+} CAUSES[] = {
+    {"waits for up to ", false, "it waited for a condition", NULL},
+    {"the clock was set ", true, "the clock of ", " was set in between"},
+    {"was stopped or asleep ", true, "", " was asleep or stopped, and caught up when it woke"},
+    {"started, generation ", true, "the agent of ", " did not run, and caught up when it was back"},
+    {" died after claiming ", false, "its node died, and ", " had to take over"},
+    {"the clock is trusted", true, "", " had to wait until it could trust its clock"},
+    {"took the job over", false, "its owner was away, and ", " had to take over"},
+    {"lost sight of ", true, "a node had just gone, and ", " had to take over"},
+    {"caught up: ", false, "no node could start it in time, and ", " caught up"},
+    {" will follow attempt ", false, "an attempt before it went wrong, and ", " tried again"},
+};
+
+struct cause {
+    size_t rank; // in CAUSES; their count: none was found
+    struct print_text text;
+};
+
+static void weigh_line(const struct control_run *row, const struct control_story *line, struct cause *best)
+{
+    for (size_t i = 0; i < best->rank; i++) {
+        const char *colon = strchr(line->what, ':');
+        if (!strstr(line->what, CAUSES[i].words) ||
+            (CAUSES[i].is_of_its_node && strcmp(line->node, row->node) != 0))
+            continue;
+        *best = (struct cause){i, CAUSES[i].after
+                                      ? print_format("%s%s%s", CAUSES[i].before, line->node, CAUSES[i].after)
+                                      : print_format("%s%s", CAUSES[i].before, colon ? colon : "")};
+    }
+}
+
+static void read_story(struct checkup *checkup, const struct control_run *row, int64_t at_ms,
+                       struct cause *best)
+{
+    const int64_t start_ms = row->started_ms ? row->started_ms : checkup->now_ms;
+    struct control_reply reply;
+    checkup_send(checkup, &(struct control_request){.kind = CONTROL_WHY, .job = row->job, .at_ms = at_ms});
+    while (checkup_next(checkup, CONTROL_REPLY_STORY, &reply))
+        if (reply.is.story.at_ms >= row->due_ms && reply.is.story.at_ms <= start_ms + SLACK_MS)
+            weigh_line(row, &reply.is.story, best);
+}
+
+static bool follows_its_own_run(const struct chart *chart, const struct control_run *row)
+{
+    for (const struct control_run *before = chart->rows; before < chart->rows + chart->row_count; before++) {
+        bool goes_on = before->status == LEDGER_OPEN && !row->started_ms;
+        if (before != row && before->started_ms && before->due_ms <= row->due_ms &&
+            (goes_on || (before->ended_ms > row->due_ms && before->ended_ms <= row->started_ms &&
+                         row->started_ms - before->ended_ms <= SLACK_MS)))
+            return true;
+    }
+    return false;
+}
+
+// A node that is left alone writes no line about it. NULL: none went at that time, or the run was claimed in
+// time.
+static const char *find_gone(const struct checkup *checkup, const struct control_run *row)
+{
+    for (size_t i = 0; row->claimed_ms > row->due_ms && i < checkup->member_count; i++) {
+        const struct control_member *member = &checkup->members[i];
+        const int64_t heard_ms = checkup->now_ms - (int64_t)member->silent_ms;
+        if (member->state == CONTROL_DEAD && heard_ms <= row->claimed_ms &&
+            heard_ms > row->due_ms - NOTICED_MS)
+            return member->name;
+    }
+    return NULL;
+}
+
+static struct print_text find_cause(struct checkup *checkup, const struct chart *chart,
+                                    const struct control_run *row)
+{
+    struct cause best = {.rank = COUNT_OF(CAUSES)};
+    if (!row->started_ms && row->node[0] && checkup_is_away(checkup, row->node))
+        return print_format("it was given to %s, which is away", row->node);
+    if (follows_its_own_run(chart, row))
+        return print_format("it waited for its own run before to end");
+    read_story(checkup, row, row->due_ms, &best);
+    if (row->started_ms > row->due_ms + STORY_AROUND_MS)
+        read_story(checkup, row, row->started_ms, &best);
+    if (best.rank < COUNT_OF(CAUSES))
+        return best.text;
+    const char *gone = find_gone(checkup, row);
+    if (gone)
+        return print_format("%s had just gone, and %s had to take over", gone, row->node);
+    if (row->attempt > 1)
+        return print_format("that was attempt %u; those before went wrong", row->attempt);
+    return print_format("nothing on record held it up; perhaps the machine was overloaded");
+}
+
+// The reason of a run ends with what it waited for (node/core/schedule/admission.h).
+static void tell_queued(struct checkup *checkup, const struct chart *chart, const struct control_run *row,
+                        const char *head)
+{
+    const struct report_finding finding = {.kind = "late", .job = chart->job};
+    const char *waited = strstr(row->reason, "waited ");
+    if (waited && strstr(waited, " for group "))
+        report_add(&checkup->report, &finding, "%s: it %s", head, waited);
+    else
+        report_add(&checkup->report, &finding, "%s: %s had no room%s%s", head, row->node,
+                   waited ? "; it " : "", waited ? waited : "");
+    report_command(&checkup->report, "katydid timeline --since %lldm",
+                   (long long)((checkup->now_ms - row->due_ms) / 60000 + 1));
+}
+
+static void tell_late(struct checkup *checkup, const struct chart *chart, const struct control_run *row,
+                      size_t count)
+{
+    const int64_t late_ms = chart_late_ms(row, checkup->now_ms);
+    const struct print_text span = print_duration((late_ms + 500) / 1000 * 1000),
+                            due = checkup_time(checkup, row->due_ms);
+    char *head =
+        !row->started_ms ? print_new("%s is %s late at %s", chart->name, span.text, due.text)
+        : count > 1 ? print_new("%s was late %zu times, by %s at %s", chart->name, count, span.text, due.text)
+                    : print_new("%s was %s late at %s", chart->name, span.text, due.text);
+    if ((int64_t)row->usage.waited_ms * 2 >= late_ms) {
+        tell_queued(checkup, chart, row, head);
+    } else {
+        const struct print_text cause = find_cause(checkup, chart, row);
+        report_add(&checkup->report, &(struct report_finding){.kind = "late", .job = chart->job}, "%s: %s",
+                   head, cause.text);
+        chart_advise_why(chart, checkup, row);
+    }
+    free(head);
+}
+
+static void tell_waiting(struct checkup *checkup, const struct chart *chart)
+{
+    const struct control_turn *turn = chart->turn;
+    const struct report_finding finding = {
+        .kind = "late", .job = chart->job, .needs_person = turn->waited_ms >= PROBLEMS_WAIT_MS};
+    report_add(&checkup->report, &finding, "%s is late on %s%s: %s", chart->name, turn->node,
+               turn->group[0] ? "" : ", which has no room", turn_sentence(turn, checkup->now_ms).text);
+    report_command(&checkup->report, "katydid queue");
+}
+
+// Only who asks about the job is told: it is no trouble.
+static void tell_jitter(struct checkup *checkup, const struct chart *chart)
+{
+    if (!checkup->job || !chart->row_count || !chart->rows[0].jitter_ms)
+        return;
+    report_add(&checkup->report, &(struct report_finding){.kind = "late", .job = chart->job},
+               "%s starts %s after it is due, as its jitter asks", chart->name,
+               print_duration((int64_t)chart->rows[0].jitter_ms).text);
+    report_command(&checkup->report, "katydid show %s", chart->name);
+}
+
+void late_check_job(struct checkup *checkup, const struct chart *chart)
+{
+    const struct control_run *worst = NULL;
+    size_t count = 0;
+    for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
+        const int64_t late_ms = chart_late_ms(row, checkup->now_ms);
+        if (late_ms < CHART_LATE_MS || row->due_ms < checkup->since_ms ||
+            (chart->turn && row->status == LEDGER_OPEN))
+            continue;
+        count++;
+        worst = !worst || late_ms > chart_late_ms(worst, checkup->now_ms) ? row : worst;
+    }
+    if (chart->turn)
+        tell_waiting(checkup, chart);
+    if (worst)
+        tell_late(checkup, chart, worst, count);
+    tell_jitter(checkup, chart);
+}

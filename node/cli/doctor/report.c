@@ -1,0 +1,228 @@
+#include "node/cli/doctor/report.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/agent/manager.h"
+#include "node/cli/output/document.h"
+#include "node/cli/output/terminal.h"
+#include "node/cli/output/wrap.h"
+
+enum {
+    WIDTH = 80, // in a pipe too: this is what gets pasted into a mail
+    TEXT_ROOM = 1024,
+};
+
+#define PROGRAM "katydid "
+
+struct report_entry { // owns its texts but `kind`; "": none
+    const char *kind;
+    bool needs_person;
+    char *job, *on, *quote, *text, *command;
+};
+
+static char *copy(const char *text)
+{
+    return base_copy_text(text ? text : "");
+}
+
+void report_add(struct report *report, const struct report_finding *finding, const char *format, ...)
+{
+    char text[TEXT_ROOM];
+    FORMAT_TEXT(text, format);
+    *APPEND(report->entries, report->count, report->capacity) =
+        (struct report_entry){.kind = finding->kind,
+                              .needs_person = finding->needs_person,
+                              .job = copy(finding->job),
+                              .on = copy(finding->on),
+                              .quote = copy(finding->quote),
+                              .text = copy(text)};
+}
+
+static void cut_advice(char *text, const char *command)
+{
+    char *advice = print_new("; `%s`", command), *at = strstr(text, advice);
+    if (at && (!at[strlen(advice)] || strcmp(at + strlen(advice), " there") == 0))
+        *at = '\0';
+    free(advice);
+}
+
+void report_command(struct report *report, const char *format, ...)
+{
+    char command[TEXT_ROOM];
+    struct buffer typed = {0};
+    FORMAT_TEXT(command, format);
+    assert(report->count && !report->entries[report->count - 1].command);
+    struct report_entry *entry = &report->entries[report->count - 1];
+    cut_advice(entry->text, command);
+    buffer_add_text(&typed, command);
+    if (report->directory && !entry->on[0] && strncmp(command, PROGRAM, strlen(PROGRAM)) == 0) {
+        buffer_add_text(&typed, " --dir ");
+        (manager_is_plain_path(report->directory) ? buffer_add_text : buffer_add_quoted)(&typed,
+                                                                                         report->directory);
+    }
+    buffer_add_u8(&typed, 0);
+    entry->command = copy((const char *)typed.data);
+    buffer_deinit(&typed);
+}
+
+static void add_once(struct report_texts *texts, const char *text)
+{
+    for (size_t i = 0; i < texts->count; i++)
+        if (strcmp(texts->items[i], text) == 0)
+            return;
+    *APPEND(texts->items, texts->count, texts->capacity) = copy(text);
+}
+
+void report_well(struct report *report, const char *format, ...)
+{
+    char text[TEXT_ROOM];
+    FORMAT_TEXT(text, format);
+    add_once(&report->well, text);
+}
+
+void report_unseen(struct report *report, const char *format, ...)
+{
+    char text[TEXT_ROOM];
+    FORMAT_TEXT(text, format);
+    add_once(&report->unseen, text);
+}
+
+bool report_has_kind(const struct report *report, const char *kind)
+{
+    for (size_t i = 0; i < report->count; i++)
+        if (strcmp(report->entries[i].kind, kind) == 0)
+            return true;
+    return false;
+}
+
+size_t report_count_needs(const struct report *report, const char *job)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < report->count; i++)
+        count += report->entries[i].needs_person && (!job || strcmp(report->entries[i].job, job) == 0);
+    return count;
+}
+
+// ---- for people ----
+
+static size_t width(void)
+{
+    return MIN_OF(terminal_columns(stdout), (size_t)WIDTH);
+}
+
+static void print_wrapped(const char *text, size_t column)
+{
+    wrap_print(text, (struct wrap){column, 2, width()}, stdout);
+    putchar('\n');
+}
+
+static void print_quote(const char *quote)
+{
+    const size_t room = MAX_OF(width(), (size_t)20) - strlen("    > ...");
+    char *harmless = terminal_escape_text(quote);
+    size_t size = terminal_fitting_size(harmless, room);
+    printf("    > %.*s%s\n", (int)size, harmless, harmless[size] ? "..." : "");
+    free(harmless);
+}
+
+// A command is never broken, and where it is typed is a comment to the shell.
+static void print_entry(const struct report_entry *entry)
+{
+    enum terminal_colour colour =
+        entry->needs_person && terminal_has_colour(stdout) ? TERMINAL_RED : TERMINAL_PLAIN;
+    printf("%s%c%s ", terminal_start(colour), entry->needs_person ? '!' : '-', terminal_reset(colour));
+    print_wrapped(entry->text, 2);
+    if (entry->quote[0])
+        print_quote(entry->quote);
+    print_line("    $ %s%s%s", entry->command, entry->on[0] ? "   # on " : "", entry->on);
+}
+
+static void print_entries(const struct report *report, bool needs_person)
+{
+    size_t shown = 0;
+    for (size_t i = 0; i < report->count; i++) {
+        if (report->entries[i].needs_person != needs_person)
+            continue;
+        fputs(shown++ ? "" : "\n", stdout);
+        print_entry(&report->entries[i]);
+    }
+}
+
+static void print_texts(const char *title, const struct report_texts *texts)
+{
+    struct buffer line = {0};
+    for (size_t i = 0; i < texts->count; i++)
+        buffer_add_format(&line, "%s%s", i ? "; " : title, texts->items[i]);
+    buffer_add_u8(&line, 0);
+    if (texts->count)
+        print_wrapped((const char *)line.data, 0);
+    buffer_deinit(&line);
+}
+
+void report_print(const struct report *report, const char *subject, const char *since)
+{
+    const size_t needs = report_count_needs(report, NULL);
+    char *head = print_new("%s, since %s: %s need%s you", subject, since,
+                           needs ? print_count(needs, "thing").text : "nothing", needs > 1 ? "" : "s");
+    print_wrapped(head, 0);
+    free(head);
+    print_entries(report, true);
+    print_entries(report, false);
+    putchar('\n');
+    print_texts("well: ", &report->well);
+    print_texts("not looked at: ", &report->unseen);
+}
+
+// ---- for scripts ----
+
+static json_t *texts_document(const struct report_texts *texts)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < texts->count; i++)
+        json_array_append_new(list, document_text(texts->items[i]));
+    return list;
+}
+
+static json_t *entry_document(const struct report_entry *entry)
+{
+    return json_pack("{s:s, s:b, s:o, s:o, s:o, s:o, s:o}", "kind", entry->kind, "needs_person",
+                     entry->needs_person, "job", document_text_or_null(name_short_job(entry->job)), "text",
+                     document_text(entry->text), "last_line", document_text_or_null(entry->quote), "command",
+                     document_text(entry->command), "on", document_text_or_null(entry->on));
+}
+
+void report_print_document(const struct report *report, int64_t since_ms)
+{
+    json_t *findings = json_array();
+    for (size_t i = 0; i < report->count; i++)
+        json_array_append_new(findings, entry_document(&report->entries[i]));
+    document_print(json_pack("{s:b, s:o, s:o, s:o, s:o}", "needs_person",
+                             report_count_needs(report, NULL) > 0, "since", document_time(since_ms),
+                             "findings", findings, "well", texts_document(&report->well), "not_looked_at",
+                             texts_document(&report->unseen)));
+}
+
+static void texts_deinit(struct report_texts *texts)
+{
+    while (texts->count)
+        free(texts->items[--texts->count]);
+    free(texts->items);
+}
+
+void report_deinit(struct report *report)
+{
+    for (size_t i = 0; i < report->count; i++) {
+        const struct report_entry *entry = &report->entries[i];
+        free(entry->job);
+        free(entry->on);
+        free(entry->quote);
+        free(entry->text);
+        free(entry->command);
+    }
+    free(report->entries);
+    texts_deinit(&report->well);
+    texts_deinit(&report->unseen);
+    *report = (struct report){0};
+}

@@ -1,0 +1,369 @@
+# test_doctor.py - `doctor` at agents that really have each kind of trouble; what it suggests is typed into a shell.
+import ctypes
+import json
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import time
+import unittest
+
+import fleet
+import network
+import processes
+import story
+
+slow = unittest.skipUnless(os.environ.get("KATYDID_FULL") == "1", "waits long: KATYDID_FULL=1")
+# They change the machine that the test runs on, or never end; where it can be done a test types them itself.
+NOT_TYPED = re.compile(r"apt-get |systemctl |ping |kill |katydid (agent|service|restart)\b")
+
+
+class Case(story.Story):
+    def shell(self, node, command):
+        """The words that run a line on the node, as its admin would type it."""
+        folder = self.fleet.path("bin")
+        if not os.path.isdir(folder):
+            os.mkdir(folder)
+            os.symlink(os.path.abspath(fleet.BINARY), os.path.join(folder, "katydid"))
+        return [*node.prefix, "env", f"PATH={folder}:/usr/bin:/usr/sbin:/bin:/sbin", "EDITOR=true",
+                *([] if "--dir" in command else [f"KATYDID_DIR={node.directory}"]), "sh", "-c", f"exec {command}"]
+
+    def type(self, node, finding):
+        command = finding["command"]
+        there = self.fleet.nodes[finding["on"]] if finding["on"] else node
+        if not command.startswith("katydid ") and not shutil.which(command.split()[0]):
+            return
+        answer = subprocess.run(self.shell(there, command), env=self.fleet.environment, stdin=subprocess.DEVNULL,
+                                capture_output=True, text=True, errors="replace", timeout=120, check=False)
+        judges = re.match(r"katydid (doctor|status)\b", command) and not answer.stderr
+        self.assertIn(answer.returncode, (fleet.DONE, fleet.PARTIAL, *([fleet.FAILED] if judges else [])),
+                      f"{command}: {answer.stderr}")
+
+    def doctor(self, node, *arguments):
+        answer = node.run("--json", "doctor", *arguments, status=None)
+        self.assertEqual(answer.stderr, "")
+        report = json.loads(answer.stdout)
+        self.assertEqual(answer.returncode, any(finding["needs_person"] for finding in report["findings"]))
+        return report
+
+    def wait_for(self, node, *patterns, job=(), seconds=40):
+        """One finding for each pattern, out of one report; each of their commands has been accepted."""
+        texts = []
+        def find():
+            findings = self.doctor(node, *job)["findings"]
+            texts[:] = [finding["text"] for finding in findings]
+            found = [next((finding for finding in findings if re.search(pattern, finding["text"])), None)
+                     for pattern in patterns]
+            return all(found) and found
+        try:
+            found = fleet.wait_until(find, seconds, f"doctor says {patterns}")
+        except AssertionError as error:
+            raise AssertionError("\n".join([str(error), *texts])) from None
+        if os.environ.get("KATYDID_FULL") == "1":
+            print("\n" + self.read(node, *job), flush=True)
+        for finding in found:
+            if not NOT_TYPED.match(finding["command"]):
+                self.type(node, finding)
+        return found if len(found) > 1 else found[0]
+
+    def read(self, node, *arguments):
+        said = node.run("doctor", *arguments, status=None).stdout
+        for line in said.splitlines():
+            self.assertTrue(len(line) <= 80 or line.startswith("    $ "), line)
+        return re.sub(r"\n  (?=\S)", " ", said)
+
+    def apply(self, node, jobs):
+        node.run("apply", *fleet.USER, "-", stdin="katydid: 1\njobs:\n" + jobs)
+
+    def two_nodes(self, **environment):
+        one = self.fleet.first_node()
+        two = self.fleet.join("two", one, start=False)
+        two.environment.update(environment)
+        two.start()
+        fleet.wait_until(lambda: one.status()["members"]["alive"] == 2, 30, "they know each other")
+        return one, two
+
+
+class Jobs(Case):
+    def test_all_is_well_and_bad_input_is_refused(self):
+        one = self.fleet.node("one")
+        self.assertIn("no node lives at", one.run("doctor", status=fleet.NO_AGENT).stderr)
+        self.fleet.first_node()
+        one.add("fine", "--every", "30d", "--", "echo", "fine")
+        one.run("run", "fine", "--wait")
+        self.assertRegex(self.read(one), r"(?s)^one, since .*: nothing needs you\n.*well: the agent; .*1 of 1 job;.*not looked at: ")
+        self.assertIn("1 run ok and on time", self.doctor(one, "fine", "--since", "1h")["well"])
+        self.assertIn("not due in that time", self.read(one, "fine", "--since", "now"))
+        self.assertIn("fine", one.run("doctor", "fime", status=fleet.NOT_FOUND).stderr)
+        one.run("doctor", "--since", "in 1h", status=fleet.USAGE)
+
+    def test_a_failure_is_traced_to_its_change_and_to_what_waits_for_it(self):
+        one = self.fleet.first_node()
+        self.apply(one, "  a: {every: 30d, shell: 'true'}\n  b: {after: a, shell: 'true'}\n  c: {after: b, shell: 'true'}\n")
+        one.run("run", "a", "--wait")
+        one.run("set", "a", "--shell", r"echo first; printf 'no \033[2Jtape\n'; no-such-command 2>&-")
+        for _ in range(2):
+            one.run("run", "a", "--wait", status=fleet.FAILED)
+        a, b, _ = self.wait_for(one, r"^a failed 2 times in a row .* on one: exit 127.*not found.*began with version 2",
+                                r"^b did not fire: it runs after a ends ok, and that ended as failed",
+                                r"^c did not fire: it runs after b")
+        self.assertEqual((a["kind"], a["needs_person"], a["last_line"]), ("failed", True, "no \x1b[2Jtape"))
+        self.assertRegex(b["command"], r"^katydid doctor a ")
+        self.assertIn("    > no \\x1b[2Jtape\n", self.read(one, "a"))
+        one.run("set", "a", "--shell", "true")
+        one.run("run", "a", "--wait")
+        self.assertFalse(self.wait_for(one, r"^a failed 2 times, .*well again")["needs_person"])
+
+    def test_each_reason_not_to_fire_is_named(self):
+        one = self.fleet.first_node()
+        self.apply(one, """
+  resting: {every: 30d, shell: 'true'}
+  nowhere: {every: 30d, where: {role: none}, shell: 'true'}
+  busy: {every: 1s, shell: 'sleep 600'}
+  dark: {every: 1s, blackout: '* * * * * for 2m', shell: 'true'}
+  gives-up: {every: 1s, pause_after: 1, shell: 'false'}
+  loud: {every: 30d, output_limit: 16K, shell: 'seq 20000'}
+""")
+        one.run("pause", "resting", "--note", "new disk")
+        one.run("run", "loud", "--wait")
+        found = self.wait_for(one, r"^resting does not fire: it is paused by \S+ since .*: new disk$",
+                              r"^nowhere does not fire: .*role=none", r"^busy did not fire .*: busy: its run of .* has been going on for",
+                              r"^dark does not fire: blackout until", r"^gives-up does not fire: paused itself .* in a row$",
+                              r"^the log of loud .* lacks its middle: the run wrote 106.* keeps 16")
+        self.assertEqual([finding["needs_person"] for finding in found], [False, True, False, False, True, False])
+        self.assertFalse(one.ask("show", "resting")["paused"])  # the command has worked
+        self.wait_for(one, r"^the log of loud .* has \S+ KiB of 106.*: the output limit was lower then", job=["loud"])
+
+    def test_each_wait_is_named(self):
+        one, gate = self.fleet.node("one"), self.fleet.path("gate")
+        one.init()
+        one.start("--resource", "gpu=1")
+        wait = f"until test -e {gate}; do sleep 0.2; done"
+        self.apply(one, f"""
+  hog: {{every: 30d, demand: {{gpu: 1}}, shell: '{wait}'}}
+  second: {{every: 30d, demand: {{gpu: 1}}, shell: 'true'}}
+  holder: {{every: 30d, group: disk, shell: '{wait}'}}
+  member: {{every: 30d, group: disk, shell: 'true'}}
+  picky: {{every: 30d, when: {{command: 'test -e {gate}'}}, wait_limit: 10m, shell: 'true'}}
+""")
+        for job in ("hog", "holder"):
+            one.run("run", job)
+        fleet.wait_until(lambda: one.status()["running"] == 2, 30, "they run")
+        for job in ("second", "member", "picky"):
+            one.run("run", job)
+        self.wait_for(one, r"^second is late on one, which has no room: .*behind hog", r"^member is late on one: .*group disk",
+                      r"^picky is \S+ late .*: it waited for a condition: .*exits with 1")
+        open(gate, "w", encoding="utf-8").close()
+        self.wait_for(one, r"^second was \S+ late .*: one had no room; it waited \S+ behind hog",
+                      r"^member was \S+ late .*: it waited \S+ for group disk, behind holder",
+                      r"^picky was \S+ late .*: it waited for a condition")
+
+    def test_of_many_jobs_the_first_are_looked_into_and_the_others_counted(self):
+        one, count = self.fleet.first_node(), fleet.count(30, 10000)
+        self.apply(one, "".join(f"  j{i}: {{every: 30d, node: gone, shell: 'true'}}\n" for i in range(count)) +
+                   "".join(f"  k{i}: {{every: 30d, node: gone{i}, shell: 'true'}}\n" for i in range(12)))
+        self.wait_for(one, rf"^j0 and {count - 1} more jobs do not fire: .*gone is no member",
+                      r"^and 3 more jobs failed or cannot fire", seconds=120)
+        begun = time.monotonic()
+        self.assertIn("the causes for 3 jobs", self.doctor(one)["not_looked_at"])
+        self.report(f"doctor with {count} jobs", time.monotonic() - begun, "s")
+
+    @slow
+    def test_what_downtime_and_jitter_did(self):
+        one = self.fleet.first_node()
+        one.add("caught", "--at", "in 3s", "--expires", "1h", "--", "true")
+        one.add("missed", "--at", "in 3s", "--expires", "1s", "--", "true")
+        one.add("shaky", "--every", "2s", "--jitter", "1s", "--", "true")
+        back = time.time() + 12
+        one.stop()
+        fleet.wait_until(lambda: time.time() > back, 30, "they were due")
+        one.start()
+        self.wait_for(one, r"^caught was \S+ late .*: the agent of one did not run, and caught up",
+                      r"^missed did not fire .*: every node that may run it was off")
+        self.wait_for(one, r"^shaky starts .* after it is due, as its jitter asks", job=["shaky"])
+
+    @slow
+    def test_what_a_policy_denies_and_a_limit_ends(self):
+        one, policy = self.fleet.node("one"), self.fleet.path("policy")
+        with open(policy, "w", encoding="utf-8") as file:
+            file.write("deny command /bin/sh*\n")
+        one.init()
+        one.start("--policy", policy)
+        one.add("banned", "--every", "1s", "--shell", "true")
+        one.add("long", "--every", "2s", "--time-limit", "1s", "--", "sleep", "60")
+        self.wait_for(one, r"^banned did not fire .*on one, policy: denied", r"^long failed .*ended by its time limit")
+
+
+class Machine(Case):
+    def test_an_agent_that_is_stopped_or_does_not_run(self):
+        one = self.fleet.first_node()
+        os.kill(one.network_process(), signal.SIGSTOP)
+        self.type(one, self.wait_for(one, r"^the agent was stopped by a signal"))
+        self.assertIn("the agent", self.doctor(one)["well"])
+        one.stop()
+        with socket.socket(type=socket.SOCK_DGRAM) as other:
+            other.bind((one.address, network.PORT))
+            absent, _ = self.wait_for(one, r"^the agent does not run", r"^another program has port 5289")
+        self.assertRegex(self.read(one), r"well: disk .*\nnot looked at: jobs and the other nodes")
+        self.assertEqual(absent["command"], f"katydid agent --dir {one.directory}")
+
+    def test_a_clock_that_is_off(self):
+        one, _ = self.two_nodes(KATYDID_CLOCK_OFFSET_MS="-20000")
+        self.assertEqual(self.wait_for(one, r"^the clock of two is 20\S* behind this one")["on"], "two")
+        self.assertIn("UDP and TCP from here to 1 node", self.doctor(one)["well"])
+
+    def on_small_disk(self, size):
+        one = self.fleet.node("one")
+        one.init()
+        net = os.path.join(one.directory, "net")
+        before = os.stat(net)
+        os.rename(net, net + ".away")
+        os.mkdir(net)
+        options = f"size={size},mode=700,uid={before.st_uid},gid={before.st_gid}"
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", options, "tmpfs", net], capture_output=True, check=False).returncode:
+            self.skipTest("no small disk can be mounted here")
+        self.addCleanup(subprocess.run, ["umount", "--lazy", net], check=False)
+        subprocess.run(["cp", "-a", net + ".away/.", net], check=True)
+        return one
+
+    def test_a_disk_that_runs_out(self):
+        one = self.on_small_disk("8m")
+        with open(os.path.join(one.directory, "net", "filler"), "wb") as file:
+            file.write(bytes(shutil.disk_usage(file.name).free - 24 * 1024))
+        self.wait_for(one, r"^the disk of this node has only 24")
+
+    @slow
+    def test_a_log_that_had_to_make_room(self):
+        one = self.on_small_disk("32m")
+        one.start()
+        one.add("big", "--every", "30d", "--output-limit", "8M", "--", "head", "-c", "5000000", "/dev/urandom")
+        one.run("run", "big", "--wait")
+        self.wait_for(one, r"^the log of big .* room", job=["big"], seconds=150)
+
+    def behind_mounts(self, node, line):
+        """From now on the node's programs see what this line has mounted."""
+        if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode:
+            self.skipTest("no mount namespace can be made here")
+        node.prefix = ["unshare", "--mount", "sh", "-ec", f'{line}; exec "$@"', "sh"]
+
+    def test_a_service_that_is_missing_or_disabled(self):
+        one = self.fleet.node("one")
+        one.init()
+        os.makedirs(self.fleet.path("etc/system/multi-user.target.wants"))
+        if not os.path.isdir("/etc/systemd"):
+            self.skipTest("there is no /etc/systemd to mount over")
+        self.behind_mounts(one, "mount -t tmpfs tmpfs /run; mkdir -p /run/systemd/system; "
+                           f"mount --bind {self.fleet.path('etc')} /etc/systemd")
+        self.wait_for(one, r"^no service starts this agent at boot")
+        with open(self.fleet.path("etc/system/katydid.service"), "w", encoding="utf-8") as file:
+            file.write(one.run("service", "show", "systemd").stdout)
+        found = self.wait_for(one, r"^the agent does not run.*journalctl", r"its service is disabled")
+        self.assertEqual([finding["command"].split()[1] for finding in found], ["start", "enable"])
+        os.symlink("../katydid.service", self.fleet.path("etc/system/multi-user.target.wants/katydid.service"))
+        self.assertIn("starts at boot", self.doctor(one)["well"])
+
+    def test_a_machine_without_time_zones(self):
+        one = self.fleet.first_node()
+        one.add("tokyo", "--daily", "02:30", "--zone", "Asia/Tokyo", "--", "true")
+        one.stop()
+        self.behind_mounts(one, "mount -t tmpfs tmpfs /usr/share/zoneinfo")
+        one.start()
+        for finding in self.wait_for(one, r"^one lacks time zones", r"^tokyo does not fire: .*Asia/Tokyo"):
+            self.assertIn("tzdata", finding["command"])
+
+    @slow
+    def test_an_agent_that_hangs(self):
+        one = self.fleet.first_node()
+        # A tracer holds it as a disk would: it is not stopped by a signal, and answers nothing.
+        seize, interrupt, pid, libc = 0x4206, 0x4207, one.network_process(), ctypes.CDLL(None)
+        if libc.ptrace(seize, pid, None, None) or libc.ptrace(interrupt, pid, None, None):
+            self.skipTest("it cannot be traced")
+        self.wait_for(one, r"^the agent runs but has not answered for 10")
+        os.kill(pid, signal.SIGKILL)
+        os.waitpid(pid, 0)
+
+    @slow
+    def test_versions_and_zone_data_that_differ(self):
+        one = self.fleet.first_node()
+        two, version = self.fleet.join("two", one, start=False), one.ask("version")["version"].encode()
+        with open(fleet.BINARY, "rb") as file, open(self.fleet.path("other"), "wb") as other:
+            other.write(file.read().replace(version + b"\0", b"9" + version[1:] + b"\0"))
+        os.chmod(self.fleet.path("other"), 0o755)
+        with open(self.fleet.path("tzdata.zi"), "w", encoding="utf-8") as file:
+            file.write("# version 2001a\n")
+        self.behind_mounts(two, f"mount --bind {self.fleet.path('other')} {fleet.BINARY}; "
+                           f"mount --bind {self.fleet.path('tzdata.zi')} /usr/share/zoneinfo/tzdata.zi")
+        two.start()
+        two.prefix = []
+        _, zones = self.wait_for(one, r"^versions differ: .* here, 9\S* on two", r"^time zone data differs .* 2001a there")
+        self.assertEqual(zones["on"], "two")
+        self.assertIn("katydid restart", self.wait_for(two, r"^the agent is version 9")["command"])
+
+
+@slow
+class Nodes(Case):
+    def test_a_failure_on_one_node_or_on_all(self):
+        one, _ = self.two_nodes()
+        one.add("picky", "--every", "2s", "--spread", "all", "--shell", 'test "$KATYDID_NODE" = one')
+        one.add("broken", "--every", "2s", "--spread", "all", "--", "false")
+        self.wait_for(one, r"^picky failed \d+ times in a row .* only on two \(ok on one\)", r"^broken failed .* wherever it ran")
+
+    def test_a_node_that_dies_takes_logs_along_and_makes_others_late(self):
+        one, two = self.two_nodes()
+        fleet.wait_until(lambda: two.status()["up_ms"] > 6000, 30, "it may own")
+        one.add("cut", "--every", "30d", "--prefer", "two", "--on-lost", "report", "--shell", "echo begun; sleep 600")
+        one.add("pinned", "--every", "30d", "--node", "two", "--", "true")
+        one.add("alone", "--every", "30d", "--node", "one", "--", "echo", "once")
+        one.run("run", "cut")
+        fleet.wait_until(lambda: "begun" in one.run("logs", "cut", status=None).stdout, 30, "it runs")
+        two.freeze()
+        one.add("heir", "--at", "in 300ms", "--expires", "1h", "--prefer", "two", "--", "true")
+        self.wait_for(one, r"^two has been away .* takes TCP: its agent hangs", seconds=90)
+        for pid in (two.runner, *processes.descendants_of(two.runner)):
+            processes.send(pid, signal.SIGKILL)
+        self.wait_for(one, r"^two has been away .*: the machine is on, but no agent listens", r"^pinned does not fire: .*two is away",
+                      r"^cut failed .*lost", r"^the log of cut .* may lack its end: two went down",
+                      r"^heir was \S+ late .* one had to take over")
+        self.assertIn("runs and logs on two, which could not be asked", self.doctor(one)["not_looked_at"])
+        one.run("run", "alone", "--wait")
+        self.wait_for(one, r"^only one node that answers has the run of alone", job=["alone"])
+
+    def test_of_many_nodes_that_are_not_there_three_are_named(self):
+        one = self.fleet.first_node()
+        token = one.run("invite", "--uses", "300").stdout
+        for number in range(300):
+            self.fleet.node(f"n{number}").run("join", "-", "--name", f"n{number}", stdin=token)
+        self.wait_for(one, r"^n\d+ has not been heard yet", r"^and 297 more nodes have not been heard")
+
+    def test_a_clock_that_is_not_trusted_holds_its_jobs(self):
+        one, _ = self.two_nodes()
+        three = self.fleet.join("three", one, start=False)
+        three.environment["KATYDID_CLOCK_OFFSET_MS"] = str(30 * 60 * 1000)
+        three.start()
+        one.add("nightly", "--daily", "02:30", "--node", "three", "--", "true")
+        self.wait_for(one, r"^the clock of three is 30m\S* ahead of the others, so it starts nothing",
+                      r"^nightly does not fire: .*three has a clock that is not trusted", seconds=90)
+
+
+@slow
+class Ports(Case):
+    network_kind = network.Namespaces
+
+    def test_a_firewall_that_drops_udp(self):
+        one, two = self.two_nodes()
+        self.fleet.network.block_datagrams(one.index, two.index)
+        self.wait_for(one, r"^two answers by TCP but not by UDP: .*192\.0\.2\.2:5289", seconds=90)
+
+    def test_a_firewall_that_drops_tcp_and_then_all(self):
+        one, two = self.two_nodes()
+        self.fleet.network.block_streams(one.index, two.index)
+        self.wait_for(one, r"^two counts as alive but takes no TCP \(no answer\)")
+        self.fleet.network.unplug(two.index)
+        found = self.wait_for(one, r"^two has been away .* silent by UDP and TCP", seconds=90)
+        self.assertEqual(found["command"], "ping -c 3 192.0.2.2")
+
+
+if __name__ == "__main__":
+    story.main()
