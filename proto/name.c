@@ -129,7 +129,7 @@ bool name_fits(const char *pattern, const char *text)
 
 bool name_is_listed(const char *name, const char *list)
 {
-    size_t size = strlen(name);
+    size_t size = strchr(name, ',') ? 0 : strlen(name);
     for (const char *at = list; size && (at = strstr(at, name)); at++)
         if ((at == list || at[-1] == ',') && (!at[size] || at[size] == ','))
             return true;

@@ -6,7 +6,9 @@ import os
 import random
 import re
 import resource
+import select
 import shlex
+import signal
 import socket
 import subprocess
 
@@ -124,6 +126,7 @@ class Api(story.Story):
                              ("POST /v1/records HTTP/1.1\nHEAD\nTransfer-Encoding: chunked\n\n0\n\n", 411),
                              ("POST /v1/records HTTP/1.1\nHEAD\nContent-Length: 300000\n\n", 413),
                              ("POST /openapi.json HTTP/1.1\nHost: localhost\nContent-Length: 1\n\n", 413),
+                             ("GET /v1/members HTTP/1.0\nHEAD\nContent-Length : 0\n\n", 400),
                              (f"GET /{'a' * 9000} HTTP/1.1\n", 431), ("DELETE /v1/job HTTP/1.0\nHEAD\n\n", 405),
                              ("GET /v2 HTTP/1.0\nHEAD\n\n", 404), ("GET /v1/members HTTP/1.0\nEmpty:\nHEAD\n\n", 200)):
             head, _, body = self.raw(text).partition("\r\n\r\n")
@@ -165,6 +168,21 @@ class Api(story.Story):
         self.node.stop()
         for connection in silent + deaf:
             connection.close()
+
+    def test_records_that_wait_for_the_agent_have_so_much_room(self):
+        web, process, waiting = served.by_web(self.node), self.node.network_process(), []
+        self.addCleanup(web.close)
+        os.kill(process, signal.SIGSTOP)
+        self.addCleanup(os.kill, process, signal.SIGCONT)
+        for number in range(30):
+            body = json.dumps({"records": 4 * [f"{number:060000}"]})
+            waiting.append(web.connect())
+            self.addCleanup(waiting[-1].close)
+            waiting[-1].sendall(f"POST /v1/records HTTP/1.0\r\nHost: localhost\r\nAuthorization: Bearer {web.token}\r\n"
+                                f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
+            web.fetch("/nothing")  # so that few bodies are read at a time
+        answered, _, _ = select.select(waiting, [], [], served.PATIENCE_S)
+        self.assertIn(b"too many ask", read_all(answered[0]))
 
     def test_without_its_port_the_node_goes_on(self):
         two = self.fleet.join("two", self.node, start=False)

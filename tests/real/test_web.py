@@ -90,6 +90,7 @@ class Signing(story.Story):
                                    ("run?job=slow", None, 405), ("job?job=%ff", None, 400), ("rm", {"job": "slow"}, 404),
                                    ("job?job=none", None, 404)):
             self.assertTrue(web.ask(f"/person/{path}", body, status)["end"]["text"])
+        self.assertIn("no others", web.ask("/person/cancel", {"job,run": "slow"}, 400)["end"]["text"])
         self.assertEqual(web.fetch("/person/run", {"job": "slow"}, {"Authorization": None}).status, 401)
         self.assertIn("none.key", self.sit(node, "--operator", self.fleet.path("none.key")).ask("/person/me")["problem"])
 

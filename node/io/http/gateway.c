@@ -315,7 +315,7 @@ static void ask(struct gateway_exchange *exchange)
 }
 
 struct tally {
-    size_t queued_count, asked_count, stream_count;
+    size_t queued_count, queued_size, asked_count, stream_count;
     struct gateway_exchange *stuck; // the one that has been so for longest, of those that end
 };
 
@@ -325,6 +325,7 @@ static struct tally take_tally(const struct gateway *gateway)
     for (struct gateway_exchange *one = gateway->exchanges; one; one = one->next) {
         bool ends = life_of(one) == ROUTE_ENDS;
         ++*(!ends ? &tally.stream_count : one->is_asked ? &tally.asked_count : &tally.queued_count);
+        tally.queued_size += one->is_asked ? 0 : one->call.request.size;
         if (ends && one->stuck_ms && (!tally.stuck || one->stuck_ms < tally.stuck->stuck_ms))
             tally.stuck = one;
     }
@@ -398,8 +399,10 @@ void gateway_call(struct gateway *gateway, struct http_client *client, struct ro
 {
     struct gateway_exchange *shared = find_to_share(gateway, call);
     const struct tally tally = take_tally(gateway);
-    bool has_room = call->route->life == ROUTE_ENDS ? tally.queued_count < GATEWAY_QUEUED_COUNT_MAX
-                                                    : tally.stream_count < GATEWAY_STREAM_COUNT_MAX;
+    bool can_wait = tally.queued_count < GATEWAY_QUEUED_COUNT_MAX &&
+                    tally.queued_size + call->request.size <= GATEWAY_QUEUED_SIZE_MAX;
+    bool has_room =
+        call->route->life == ROUTE_ENDS ? can_wait : tally.stream_count < GATEWAY_STREAM_COUNT_MAX;
     if (shared || has_room)
         add_client(shared ? shared : exchange_new(gateway, call), client);
     else

@@ -17,6 +17,7 @@ enum {
     GATEWAY_ASKED_COUNT_MAX = 12,
     GATEWAY_STREAM_COUNT_MAX = 16, // different ones; any number of clients may listen to a broadcast
     GATEWAY_QUEUED_COUNT_MAX = 256,
+    GATEWAY_QUEUED_SIZE_MAX = 2 * 1024 * 1024, // of their requests
     GATEWAY_PACE_MS = 5,
     GATEWAY_BURST_COUNT = 40,
     GATEWAY_SMALL_SIZE =

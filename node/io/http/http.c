@@ -10,6 +10,9 @@
 
 enum { READ_SIZE = 16 * 1024, BACKLOG = 1024, SWEEP_MS = 1000, PARTING_MS = 2000 };
 
+// Left alone, the kernel keeps megabytes for each who does not read, out of what the fleet's links need too.
+enum { KERNEL_STRANGER_SIZE = 32 * 1024, KERNEL_TRUSTED_SIZE = 192 * 1024 };
+
 // A page may load what this server has and nothing else; nobody may frame it, or read it from elsewhere.
 static const char COMMON_LINES[] =
     "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
@@ -35,6 +38,7 @@ struct http_client {
     struct buffer input;  // not parsed yet
     struct buffer head;   // the target, then names and values; a zero behind each
     struct buffer body;
+    size_t body_room;      // its part of `bodies_size`
     struct buffer writing; // with libuv
     struct buffer output;  // said meanwhile
 };
@@ -59,6 +63,13 @@ size_t http_unsent_size(const struct http_client *client)
     return client->writing.size + client->output.size;
 }
 
+static void forget_body(struct http_client *client)
+{
+    client->http->bodies_size -= client->body_room;
+    client->body_room = 0;
+    buffer_deinit(&client->body);
+}
+
 static void client_free(uv_handle_t *handle)
 {
     struct http_client *client = handle->data;
@@ -66,7 +77,7 @@ static void client_free(uv_handle_t *handle)
         client->watcher->gone(client->watcher, client);
     buffer_deinit(&client->input);
     buffer_deinit(&client->head);
-    buffer_deinit(&client->body);
+    forget_body(client);
     buffer_deinit(&client->writing);
     buffer_deinit(&client->output);
     free(client);
@@ -92,6 +103,8 @@ void http_watch(struct http_client *client, struct http_watcher *watcher)
 
 void http_trust(struct http_client *client)
 {
+    if (!client->is_trusted)
+        uv_send_buffer_size((uv_handle_t *)&client->tcp, &(int){KERNEL_TRUSTED_SIZE});
     client->is_trusted = true;
 }
 
@@ -112,12 +125,20 @@ static void go_on(struct http_client *client)
         uv_idle_start(&client->http->again, take_turns);
 }
 
-static void drop_greediest(struct http *http)
+static bool goes_before(const struct http_client *a, const struct http_client *b)
 {
-    struct http_client *most = http->clients;
-    for (struct http_client *client = most; client; client = client->next)
-        most = http_unsent_size(client) > http_unsent_size(most) ? client : most;
-    http_drop(most);
+    return a->is_trusted != b->is_trusted ? b->is_trusted : a->moved_ms <= b->moved_ms;
+}
+
+// Not the one for which most waits: many who each leave a little unread would cost a good reader its answer.
+static void drop_deafest(struct http *http)
+{
+    struct http_client *deafest = NULL;
+    for (struct http_client *client = http->clients; client; client = client->next)
+        if (http_unsent_size(client) && (!deafest || goes_before(client, deafest)))
+            deafest = client;
+    assert(deafest);
+    http_drop(deafest);
 }
 
 // Mostly the kernel takes it at once, and nothing is kept.
@@ -165,7 +186,7 @@ static void send_output(struct http_client *client, size_t size_before)
     http->unsent_size += client->output.size - size_before;
     flush(client);
     while (http->unsent_size > HTTP_UNSENT_SIZE_MAX)
-        drop_greediest(http);
+        drop_deafest(http);
 }
 
 static void add_head(struct http_client *client, const struct http_head *head)
@@ -261,8 +282,13 @@ static int add_to_head(http_parser *parser, const char *data, size_t size, bool 
     return 0;
 }
 
+// The parser takes "Content-Length : 5" for a length, and a proxy before it may not: RFC 9112, 5.1.
 static int on_name(http_parser *parser, const char *data, size_t size)
 {
+    if (memchr(data, ' ', size)) {
+        http_refuse(parser->data, 400, "the name of a header may have no space in it or behind it");
+        return -1;
+    }
     return add_to_head(parser, data, size, false);
 }
 
@@ -316,6 +342,18 @@ static struct http_request request_of(const struct http_client *client, char *pa
                                  .body = buffer_view(&client->body)};
 }
 
+static void expect_body(struct http_client *client, uint64_t size)
+{
+    if (size > (client->is_trusted ? HTTP_BODY_SIZE_MAX : 0)) {
+        http_refuse(client, 413, "a body may have %d bytes; send fewer records at once", HTTP_BODY_SIZE_MAX);
+    } else if (client->http->bodies_size + size > HTTP_BODIES_SIZE_MAX) {
+        http_refuse(client, 429, "too much is being sent to this node at once; try again in a moment");
+    } else {
+        client->body_room = (size_t)size;
+        client->http->bodies_size += client->body_room;
+    }
+}
+
 static int on_head(http_parser *parser)
 {
     struct http_client *client = parser->data;
@@ -329,9 +367,8 @@ static int on_head(http_parser *parser)
         http_refuse(client, 411, "a body needs a Content-Length, and no Transfer-Encoding");
     else if (!client->http->admit(client->http, client, &request))
         return -1;
-    else if (parser->flags & F_CONTENTLENGTH &&
-             parser->content_length > (client->is_trusted ? HTTP_BODY_SIZE_MAX : 0))
-        http_refuse(client, 413, "a body may have %d bytes; send fewer records at once", HTTP_BODY_SIZE_MAX);
+    else if (parser->flags & F_CONTENTLENGTH)
+        expect_body(client, parser->content_length);
     return client->state == READING ? 0 : -1;
 }
 
@@ -360,7 +397,7 @@ static void serve(struct http_client *client)
     http_parser_pause(&client->parser, 0);
     client->http->serve(client->http, client, &request);
     buffer_deinit(&client->head);
-    buffer_deinit(&client->body);
+    forget_body(client);
 }
 
 // One request at most, and none while the answer before it is not taken.
@@ -410,7 +447,7 @@ static void give_memory(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory
 static void bytes_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory)
 {
     struct http_client *client = stream->data;
-    if (size < 0 || client->input.size > HTTP_HEAD_SIZE_MAX) {
+    if (size < 0 || (client->state != PARTING && client->input.size > HTTP_HEAD_SIZE_MAX)) {
         http_drop(client);
     } else if (client->state != PARTING) {
         buffer_add(&client->input, memory->base, (size_t)size);
@@ -486,6 +523,8 @@ int http_open(struct http *http, uv_loop_t *loop, const struct address *address)
     http->listener.data = http->sweep.data = http->again.data = http;
     socket_from_address(address, &system);
     int result = uv_tcp_bind(&http->listener, (struct sockaddr *)&system, 0);
+    if (!result) // which connections inherit
+        result = uv_send_buffer_size((uv_handle_t *)&http->listener, &(int){KERNEL_STRANGER_SIZE});
     if (!result)
         result = uv_listen((uv_stream_t *)&http->listener, BACKLOG, connected);
     if (!result)

@@ -71,13 +71,14 @@ static void keep_node(struct node *node, const struct control_meter *told)
     }
 }
 
+// Below `katydid web` the agent is another process, which may tell on for ever.
 static void keep(struct format_body *body, const struct control_reply *reply)
 {
     struct exposition *all = exposition_of(body);
     const struct control_standing *told = &reply->is.standing;
-    if (reply->kind == CONTROL_REPLY_METER)
+    if (reply->kind == CONTROL_REPLY_METER && all->node_count < LIMIT_MEMBER_COUNT_MAX)
         keep_node(APPEND(all->nodes, all->node_count, all->node_capacity), &reply->is.meter);
-    if (reply->kind != CONTROL_REPLY_STANDING)
+    if (reply->kind != CONTROL_REPLY_STANDING || all->job_count == LIMIT_JOB_COUNT_MAX)
         return;
     *APPEND(all->jobs, all->job_count, all->job_capacity) = (struct job){
         told->last_success_ms, (uint32_t)all->names.size, told->failing, told->known, told->paused};

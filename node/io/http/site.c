@@ -23,12 +23,11 @@ static bool admit(struct http *http, struct http_client *client, const struct ht
     return true;
 }
 
-static void serve_openapi(struct http_client *client)
+static void serve_openapi(struct site *site, struct http_client *client)
 {
-    struct buffer text = {0};
-    openapi_write(&text);
-    http_respond(client, &(struct http_head){200, "application/json", NULL}, buffer_view(&text));
-    buffer_deinit(&text);
+    if (!site->openapi.size)
+        openapi_write(&site->openapi);
+    http_respond(client, &(struct http_head){200, "application/json", NULL}, buffer_view(&site->openapi));
 }
 
 // To the question who signs here, "nobody" is an answer and no error.
@@ -56,7 +55,7 @@ static void serve(struct http *http, struct http_client *client, const struct ht
     else if (route && route_read(route, client, request, &call))
         gateway_call(&site->gateway, client, &call);
     else if (!route && strcmp(request->path, "/openapi.json") == 0)
-        serve_openapi(client);
+        serve_openapi(site, client);
     else if (!route && !assets_serve(client, request))
         http_refuse(client, 404, "there is nothing at that path; /openapi.json says what there is");
 }
@@ -74,4 +73,5 @@ void site_close(struct site *site)
 {
     gateway_close(&site->gateway);
     http_close(&site->http);
+    buffer_deinit(&site->openapi);
 }

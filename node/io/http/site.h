@@ -19,7 +19,8 @@ struct site {
     struct gateway gateway; // as to `connect` and `context`, set by the caller
     // Answers what lies below SITE_PERSON_PATH, which has shown the token; NULL: nobody signs here.
     void (*serve_person)(struct site *site, struct http_client *client, const struct http_request *request);
-    uint64_t used_ms; // by the loop's clock: when the token was last shown
+    struct buffer openapi; // written when it is first asked for: anybody may ask, as often as they like
+    uint64_t used_ms;      // by the loop's clock: when the token was last shown
 };
 
 // 0 or an error of libuv; site_close is needed either way.

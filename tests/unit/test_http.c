@@ -1,0 +1,185 @@
+// What one client of HTTP can take from the others, over real sockets.
+#include <arpa/inet.h>
+#include <errno.h>
+#include <setjmp.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "node/io/http/format.h"
+#include "node/io/http/gate.h"
+
+enum { LARGE_SIZE = HTTP_UNSENT_SIZE_MAX / 2 - 4096, SOCKET_COUNT_MAX = 32 };
+
+static uv_loop_t loop;
+static struct http server;
+static size_t admitted_count, socket_count;
+static int sockets[SOCKET_COUNT_MAX];
+
+static bool admit(struct http *http, struct http_client *client, const struct http_request *request)
+{
+    (void)http;
+    if (request->authorization[0])
+        http_trust(client);
+    admitted_count++;
+    return true;
+}
+
+// The path says how many bytes are wanted.
+static void serve(struct http *http, struct http_client *client, const struct http_request *request)
+{
+    size_t size = strtoul(request->path + 1, NULL, 10);
+    uint8_t *body = base_alloc(size + 1, 1);
+    (void)http;
+    http_respond(client, &(struct http_head){200, "text/plain", NULL}, bytes_of(body, size));
+    free(body);
+}
+
+static int set_up(void **state)
+{
+    struct address address;
+    (void)state;
+    server = (struct http){.admit = admit, .serve = serve};
+    return uv_loop_init(&loop) || !gate_parse_address("0", &address) || http_open(&server, &loop, &address);
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    while (socket_count)
+        close(sockets[--socket_count]);
+    http_close(&server);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    return uv_loop_close(&loop) || server.unsent_size;
+}
+
+// A client with little room, whose head has been admitted. Of a body that is too large much comes with it.
+static int ask(size_t answer_size, bool has_token, size_t body_size)
+{
+    const struct sockaddr_in to = {.sin_family = AF_INET,
+                                   .sin_port = htons(server.address.port),
+                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    const size_t count = admitted_count;
+    int client = sockets[socket_count++] = socket(AF_INET, SOCK_STREAM, 0), room = 16 * 1024;
+    assert_int_equal(setsockopt(client, SOL_SOCKET, SO_RCVBUF, &room, sizeof room), 0);
+    assert_int_equal(setsockopt(client, SOL_SOCKET, SO_SNDBUF, &room, sizeof room), 0);
+    assert_int_equal(connect(client, (const struct sockaddr *)&to, sizeof to), 0);
+    dprintf(client, "POST /%zu HTTP/1.0\r\n%sContent-Length: %zu\r\n\r\n", answer_size,
+            has_token ? "Authorization: yes\r\n" : "", body_size);
+    if (body_size > HTTP_BODY_SIZE_MAX)
+        dprintf(client, "%*s", HTTP_HEAD_SIZE_MAX + 1000, "");
+    while (admitted_count == count)
+        uv_run(&loop, UV_RUN_ONCE);
+    return client;
+}
+
+static void send_body(int client, size_t size)
+{
+    static const char zeroes[64 * 1024];
+    for (; size; uv_run(&loop, UV_RUN_NOWAIT)) {
+        ssize_t sent = send(client, zeroes, MIN_OF(size, sizeof zeroes), MSG_DONTWAIT);
+        assert_true(sent > 0 || errno == EAGAIN);
+        size -= (size_t)MAX_OF(sent, 0);
+    }
+}
+
+// How much came until the connection ended.
+static size_t read_answer(int client, const char *status)
+{
+    char text[16 * 1024];
+    size_t size = 0;
+    for (ssize_t got; (got = recv(client, text, sizeof text, MSG_DONTWAIT)); uv_run(&loop, UV_RUN_NOWAIT)) {
+        assert_true(got > 0 || errno == EAGAIN);
+        if (got > 0 && !size)
+            assert_memory_equal(text + strlen("HTTP/1.1 "), status, 3);
+        size += (size_t)MAX_OF(got, 0);
+    }
+    assert_true(size);
+    return size;
+}
+
+static void the_kernel_keeps_little_for_a_stranger_that_does_not_read(void **state)
+{
+    (void)state;
+    (void)ask(256 * 1024, false, 0);
+    assert_true(server.unsent_size); // which is counted, and has an end
+}
+
+static void strangers_that_do_not_read_cost_nobody_with_the_token_an_answer(void **state)
+{
+    int trusted = ask(LARGE_SIZE, true, 0);
+    (void)state;
+    for (size_t i = 0; i < 8; i++)
+        (void)ask(LARGE_SIZE / 4, false, 0);
+    assert_true(read_answer(trusted, "200") > LARGE_SIZE);
+}
+
+static void who_has_not_read_for_longest_makes_room(void **state)
+{
+    int deaf = ask(LARGE_SIZE - 1000, true, 0);
+    (void)state;
+    (void)ask(LARGE_SIZE - 1000, true, 0);
+    assert_true(read_answer(ask(LARGE_SIZE, true, 0), "200") > LARGE_SIZE);
+    assert_true(read_answer(deaf, "200") < LARGE_SIZE - 1000);
+}
+
+static void who_is_refused_amid_its_body_hears_why(void **state)
+{
+    int client = ask(0, true, HTTP_BODY_SIZE_MAX + 1);
+    (void)state;
+    send_body(client, HTTP_BODY_SIZE_MAX + 1);
+    (void)read_answer(client, "413");
+}
+
+static void bodies_have_so_much_room_together(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < HTTP_BODIES_SIZE_MAX / HTTP_BODY_SIZE_MAX; i++)
+        (void)ask(0, true, HTTP_BODY_SIZE_MAX);
+    int late = ask(0, true, 1);
+    send_body(late, 1);
+    (void)read_answer(late, "429");
+    (void)read_answer(ask(0, true, 0), "200");
+    send_body(sockets[0], HTTP_BODY_SIZE_MAX);
+    (void)read_answer(sockets[0], "200");
+    late = ask(0, true, 1);
+    send_body(late, 1);
+    (void)read_answer(late, "200");
+}
+
+static void of_an_agent_that_tells_on_and_on_no_more_is_kept_than_a_fleet_has(void **state)
+{
+    const struct control_reply reply = {.kind = CONTROL_REPLY_METER,
+                                        .is.meter = {.node = "a", .version = ""}};
+    struct format_body body = {0};
+    size_t count = 0;
+    (void)state;
+    for (size_t i = 0; i <= LIMIT_MEMBER_COUNT_MAX; i++)
+        format_prometheus.add(&body, &reply);
+    for (; format_prometheus.more(&body) && !memmem(body.text.data, body.text.size, "answered", 8); count++)
+        body.text.size = 0;
+    format_prometheus.free_state(body.state);
+    buffer_deinit(&body.text);
+    assert_int_equal(count, LIMIT_MEMBER_COUNT_MAX);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(the_kernel_keeps_little_for_a_stranger_that_does_not_read),
+        TEST(strangers_that_do_not_read_cost_nobody_with_the_token_an_answer),
+        TEST(who_has_not_read_for_longest_makes_room),
+        TEST(who_is_refused_amid_its_body_hears_why),
+        TEST(bodies_have_so_much_room_together),
+        cmocka_unit_test(of_an_agent_that_tells_on_and_on_no_more_is_kept_than_a_fleet_has),
+    };
+    signal(SIGPIPE, SIG_IGN);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
