@@ -10,6 +10,7 @@ import fleet
 import scenes
 import served
 import story
+import timeline
 
 HOSTILE = "<img src=//evil.example/x onerror=alert(1)><script>alert(2)</script>"
 FULL = fleet.count(0, 1)
@@ -52,17 +53,21 @@ class OneFleet(Page):
         self.check_jobs()
         self.check_nodes()
         self.check_hostile_text()
+        timeline.check_run(self.tab, self.home)
+        if FULL:
+            timeline.check_moves(self.tab)
         self.assert_no_faults()
         self.check_lost_node()
+        self.tab.page("goto", "about:blank")
         self.home.make_troubled()
         web = served.by_web(self.nas)
-        self.tab.open(web)
         self.tab.faults()
+        self.tab.open(web)
         self.check_trouble()
+        timeline.check_trouble(self.tab)
         self.check_settling()
         self.check_signing()
         self.assert_no_faults()
-        self.tab.tab(web)
         web.close()
 
     def check_token(self):
@@ -85,10 +90,10 @@ class OneFleet(Page):
     def check_now(self):
         tab = self.tab
         tab.wait("main", "All is well 3 machines; 8 jobs, 1 paused")
-        self.assertEqual(re.findall(r"\w+", tab.text(".chips li")), ["nas", "pi", "shed"])
+        tab.wait(".chips", "^. ?nas . ?pi . ?shed$")
         tab.wait("[aria-label=Running] tr", "backup nas . ?running")
         tab.wait("[aria-label='The next hour'] header", "4 jobs")
-        self.assertEqual(tab.text("[aria-label='The next hour'] td:nth-child(2)").split()[2:], ["report", "upload"])
+        tab.wait("[aria-label='The next hour'] td:nth-child(2)", r"\A((check-door|sensor)\n){2}report\nupload\Z")
         tab.wait("[aria-label=Lately] tr", "check-door . ?ok")
         self.assert_fits_a_phone()
 
@@ -219,6 +224,11 @@ class OneFleet(Page):
         tab.page("click", "text=Sign as")
         tab.wait("[role=status]", "Signed")
         self.assertIn("30 4 2", shown())
+        tab.go("#/edit")
+        tab.wait(".explanation", "^hello")
+        tab.page("click", "text=Sign as")
+        tab.wait("[role=status]", "Signed")
+        self.nas.run("show", "hello")
 
 
 class Measured(Page):
