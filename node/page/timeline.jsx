@@ -206,13 +206,14 @@ function useLoading(history, stage) {
     useLayoutEffect(() => {
         if (!stage) return;
         const control = new AbortController();
-        let toldMs = 0;
-        history.follow(() => stage.window, () => {
+        let toldMs = 0, timer = 0;
+        const tell = () => {
+            [timer, toldMs] = [0, performance.now()];
             stage.redraw();
-            if (performance.now() - toldMs < TELL_GAP_MS) return; // each second has a render anyway
-            setTick((toldMs = performance.now()));
-        }, control.signal);
-        return () => control.abort();
+            setTick(toldMs);
+        };
+        history.follow(() => stage.window, () => (timer ||= setTimeout(tell, toldMs + TELL_GAP_MS - performance.now())), control.signal);
+        return () => [control.abort(), clearTimeout(timer)];
     }, [history, stage]);
 }
 
