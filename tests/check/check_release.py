@@ -29,7 +29,7 @@ KNOWN = {
 
 def names_in(binary):
     with open(binary, "rb") as file:
-        return set(re.findall(r"KATYDID_[A-Z_]*", file.read().decode("latin-1")))
+        return set(re.findall(r"KATYDID_(?!_)[A-Z_]*", file.read().decode("latin-1")))  # with two: protobuf-c's
 
 
 def main():

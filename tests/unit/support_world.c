@@ -192,6 +192,10 @@ static void answer(const struct support_world *world, int socket, const struct c
     case CONTROL_PUT:
         answer_put(world, socket, request);
         break;
+    case CONTROL_MEMBERS:
+    case CONTROL_LOOK:
+        end(socket, 0, "");
+        break;
     default:
         end(socket, 1, "not in this script");
     }
