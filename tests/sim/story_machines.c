@@ -138,6 +138,27 @@ static void who_was_away_for_two_edits_misses_nothing_that_was_never_due(void **
     story_end(sim);
 }
 
+// The others tell the time sooner than what has changed, and for a job of its own it asks no keeper.
+static void what_was_paused_while_a_node_was_off_is_not_caught_up(void **state)
+{
+    const struct sim_job each = {
+        .name = "each", .every_ms = MINUTES(1), .spread = DEFINITION_SPREAD_ALL, .work = {"for=300"}};
+    (void)state;
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        struct sim *sim = story_begin(seed, 2 + seed % 5, "2026-09-22 10:00:00");
+        struct sim_node *node = sim->nodes[1];
+        story_define(sim->nodes[0], &each);
+        sim_run(sim, SECONDS(10));
+        sim_node_power_cut(node);
+        (void)story_pause(sim->nodes[0], "each");
+        story_until(sim, "2026-09-22 10:01:20");
+        sim_node_switch_on(node);
+        sim_run(sim, SECONDS(10));
+        assert_int_equal(node->started_count, 0);
+        story_end(sim);
+    }
+}
+
 // It begins a run for the last due time that its disk tells of nothing, unless the others tell it in time.
 static void a_disk_put_back_repeats_nothing_that_others_know(void **state)
 {
@@ -567,6 +588,7 @@ int main(void)
         cmocka_unit_test(what_a_disk_put_back_had_claimed_is_closed),
         cmocka_unit_test(who_was_away_for_two_edits_misses_nothing_that_was_never_due),
         cmocka_unit_test(what_a_disk_put_back_had_claimed_by_a_schedule_it_never_hears_of_is_closed),
+        cmocka_unit_test(what_was_paused_while_a_node_was_off_is_not_caught_up),
         cmocka_unit_test(a_disk_put_back_repeats_nothing_that_others_know),
         cmocka_unit_test(a_disk_of_before_the_others_came_is_no_way_out_of_the_fleet),
         cmocka_unit_test(of_a_machine_that_lives_twice_the_older_goes_on),

@@ -162,8 +162,19 @@ static struct gossip_clock others_of(const struct intake *intake)
     return is_lost ? gossip_clock(intake->fleet->gossip, true, clock->correction_ms) : others;
 }
 
+// Who tells the time tells whether its table is another. By the old one a job may be caught up that was
+// paused.
+static bool awaits_table(const struct intake *intake, const struct gossip_clock *others)
+{
+    const struct clock *clock = &intake->self->clock;
+    return !clock->is_begun && others->peer_count && !gossip_was_equal(intake->fleet->gossip, GOSSIP_TABLE) &&
+           intake->self->now_ms + CLOCK_ASK_MS < clock->ask_until_ms + CLOCK_TABLE_MS;
+}
+
 static bool is_asked(const struct intake *intake, const struct gossip_clock *others)
 {
+    if (awaits_table(intake, others))
+        return false;
     struct node_id other;
     bool is_alone = !fleet_list(intake->fleet, UINT64_MAX, &other, 1);
     // Of two that differ one may have a time source, and that is heard a little later.

@@ -61,6 +61,7 @@ enum {
     CLOCK_OLD_SPEED = 24,           // without a time source things grow old at most so much faster than time
     CLOCK_OLD_MS = 6 * 3600 * 1000, // how often it is stored how old they are
     CLOCK_ASK_MS = 6000,
+    CLOCK_TABLE_MS = 2000,   // of these, a start waits for the table of the others
     CLOCK_ASK_COUNT = 3,     // so many others are enough
     CLOCK_CORRECT_MS = 1000, // a correction is made anew when it is wrong by more
     CLOCK_BETTER_MS = 10000, // a smaller error counts when it has stayed smaller for so long
