@@ -5,74 +5,105 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PART(kind) (1u << CONTROL_REPLY_##kind)
-#define LOCAL                                                                                                \
-    {                                                                                                        \
-        "local", "ask no other node", false                                                                  \
-    }
-#define AFTER                                                                                                \
-    {                                                                                                        \
-        "after", "the next page: jobs whose names come after this one", false                                \
-    }
-#define OF_RUN                                                                                               \
-    {                                                                                                        \
-        "run", "the id of a run, or how it begins", false                                                    \
-    }
-
 // clang-format off
+#define PART(kind)            (1u << CONTROL_REPLY_##kind)
+#define JSON(kind, replies)   CONTROL_##kind, replies, &format_json, ROUTE_ENDS
+#define TAKES(name, meaning)  {name, meaning, false}
+#define NEEDS(name, meaning)  {name, meaning, true}
+#define LOCAL                 TAKES("local", "ask no other node")
+#define LIMIT                 TAKES("limit", "so many at most")
+#define AFTER                 TAKES("after", "the next page: jobs whose names come after this one")
+#define OF_RUN                TAKES("run", "the id of a run, or how it begins")
+#define OF_LAST_RUN           TAKES("job", "its last run")
+#define WITHOUT_JOBS          TAKES("without_jobs", "the nodes alone, which is quicker")
+
 static const struct route ROUTES[] = {
-    {"/v1/status", "This node, and what in the fleet needs a person", CONTROL_STATUS, PART(STATUS), &format_json,
-     ROUTE_ENDS, {LOCAL}},
-    {"/v1/members", "The nodes, as this one sees them", CONTROL_MEMBERS, PART(MEMBER), &format_json, ROUTE_ENDS,
-     {{0}}},
-    {"/v1/jobs", "The jobs, by name", CONTROL_JOBS, PART(JOB) | PART(TALLY), &format_json, ROUTE_ENDS,
-     {{"search", "a part of the name, in any case", false},
-      {"failed", "those that need a person: they went wrong last, or have a problem", false},
-      {"paused", "those that are paused", false},
-      {"conflicts", "those that were changed in two places at once", false}, {"node", "those that it owns", false},
-      {"at_ms", "those due until then, the soonest first", false}, AFTER,
-      {"limit", "so many at most, and a tally of all that match", false}, LOCAL}},
-    {"/v1/job", "One job, with its pauses and conflicts", CONTROL_JOB, PART(JOB), &format_json, ROUTE_ENDS,
-     {{"job", "its name", true}, LOCAL}},
+    {"/v1/status", "This node, and what in the fleet needs a person",
+     JSON(STATUS, PART(STATUS)), {LOCAL}},
+
+    {"/v1/members", "The nodes, as this one sees them",
+     JSON(MEMBERS, PART(MEMBER)), {{0}}},
+
+    {"/v1/jobs", "The jobs, by name",
+     JSON(JOBS, PART(JOB) | PART(TALLY)),
+     {TAKES("search", "a part of the name, in any case"),
+      TAKES("failed", "those that need a person: they went wrong last, or have a problem"),
+      TAKES("paused", "those that are paused"),
+      TAKES("conflicts", "those that were changed in two places at once"),
+      TAKES("node", "those that it owns"),
+      TAKES("at_ms", "those due until then, the soonest first"),
+      TAKES("limit", "so many at most, and a tally of all that match"),
+      AFTER, LOCAL}},
+
+    {"/v1/job", "One job, with its pauses and conflicts",
+     JSON(JOB, PART(JOB)), {NEEDS("job", "its name"), LOCAL}},
+
     {"/v1/owner", "Who owns a job, and who keeps its records; or who would inherit the jobs of some nodes",
-     CONTROL_OWNER, PART(OWNER) | PART(TALLY), &format_json, ROUTE_ENDS,
-     {{"job", "its name; else all that `names` own, and a tally", false}, {"names", "as if these nodes were dead", false},
-      {"failed", "those that nobody would inherit", false}, AFTER, {"limit", "so many at most", false}}},
-    {"/v1/queue", "What runs and waits on each node, and how many jobs it owns", CONTROL_QUEUE, PART(QUEUE) | PART(TURN), &format_json, ROUTE_ENDS,
-     {{"job", "of this job alone", false}, {"names", "of these nodes alone", false},
-      {"limit", "runs of each node", false}, LOCAL}},
-    {"/v1/runs", "What became of each due time, the newest first", CONTROL_RUNS, PART(RUN), &format_json, ROUTE_ENDS,
-     {{"job", "of this job alone", false}, OF_RUN, {"since_ms", "due since then", false},
-      {"until_ms", "due until then: a page of about `limit`; the end's next_ms is this for the next page", false},
-      {"limit", "so many at most", false}, {"failed", "those that did not end well", false},
-      {"duplicates", "those that ran more than once", false},
-      {"keepers", "with `job`: ask only who keeps its records now; cheap in a large fleet, and may lack the latest", false},
+     JSON(OWNER, PART(OWNER) | PART(TALLY)),
+     {TAKES("job", "its name; else all that `names` own, and a tally"),
+      TAKES("names", "as if these nodes were dead"),
+      TAKES("failed", "those that nobody would inherit"),
+      AFTER, LIMIT}},
+
+    {"/v1/queue", "What runs and waits on each node, and how many jobs it owns",
+     JSON(QUEUE, PART(QUEUE) | PART(TURN)),
+     {TAKES("job", "of this job alone"),
+      TAKES("names", "of these nodes alone"),
+      TAKES("limit", "runs of each node"),
       LOCAL}},
-    {"/v1/story", "What the nodes noted: take-overs, starts, who lost sight of whom; the oldest first", CONTROL_STORY,
-     PART(STORY), &format_json, ROUTE_ENDS,
-     {{"job", "of this job, and of the nodes", false},
-      {"since_ms", "since then; the end's next_ms is this for the next page", false}, {"until_ms", "until then", false},
-      {"limit", "so many at most", false}, LOCAL}},
-    {"/v1/why", "The story of a due time", CONTROL_WHY, PART(WHY) | PART(RUN) | PART(STORY), &format_json, ROUTE_ENDS,
-     {{"job", "its job", false}, {"at_ms", "the due time; else the last", false},
-      {"run", "one of its runs, where several are due at that time", false}, LOCAL}},
-    {"/v1/logs", "What a run wrote; of a due time with parts, those", CONTROL_LOGS, PART(LOG) | PART(RUN), &format_json,
-     ROUTE_ENDS, {{"job", "its last run", false}, OF_RUN, LOCAL}},
-    {"/v1/logs/text", "What a run wrote, as it is", CONTROL_LOGS, 0, &format_text, ROUTE_ENDS,
-     {{"job", "its last run", false}, OF_RUN, LOCAL}},
-    {"/v1/logs/events", "What a run wrote and writes, until it ends", CONTROL_LOGS, PART(LOG) | PART(RUN),
-     &format_events, ROUTE_FOLLOWS, {{"job", "its last run", false}, OF_RUN}},
-    {"/v1/events", "Runs as they start (unless they are over in a moment) and end, and members and jobs as they change, on any node. Of a job its life "
-     "(even: deleted), version and pause; of a run what its node knows. `watch` counts what was too much to tell",
-     CONTROL_WATCH, PART(WATCH) | PART(RUN) | PART(MEMBER) | PART(JOB), &format_events, ROUTE_BROADCAST, {{0}}},
-    {"/v1/metrics", "What each node has counted, and how each job fares", CONTROL_METRICS, PART(METER) | PART(STANDING),
-     &format_json, ROUTE_ENDS, {{"without_jobs", "the nodes alone, which is quicker", false}, LOCAL}},
-    {"/metrics", "The same for Prometheus", CONTROL_METRICS, 0, &format_prometheus, ROUTE_ENDS,
-     {{"without_jobs", "the nodes alone, which is quicker", false}, LOCAL}},
-    {"/v1/authority", "The signed records that say who may sign, and who is a node", CONTROL_AUTHORITY, PART(RECORD),
-     &format_json, ROUTE_ENDS, {{"from_number", "from this entry on", false}}},
-    {"/v1/records", "Hands over records that an operator has signed; answered when they are durable", CONTROL_PUT,
-     PART(PUT), &format_json, ROUTE_ENDS, {{0}}},
+
+    {"/v1/runs", "What became of each due time, the newest first",
+     JSON(RUNS, PART(RUN)),
+     {TAKES("job", "of this job alone"),
+      TAKES("since_ms", "due since then"),
+      TAKES("until_ms", "due until then: a page of about `limit`; "
+                        "the end's next_ms is this for the next page"),
+      TAKES("failed", "those that did not end well"),
+      TAKES("duplicates", "those that ran more than once"),
+      TAKES("keepers", "with `job`: ask only who keeps its records now; "
+                       "cheap in a large fleet, and may lack the latest"),
+      OF_RUN, LIMIT, LOCAL}},
+
+    {"/v1/story", "What the nodes noted: take-overs, starts, who lost sight of whom; the oldest first",
+     JSON(STORY, PART(STORY)),
+     {TAKES("job", "of this job, and of the nodes"),
+      TAKES("since_ms", "since then; the end's next_ms is this for the next page"),
+      TAKES("until_ms", "until then"),
+      LIMIT, LOCAL}},
+
+    {"/v1/why", "The story of a due time",
+     JSON(WHY, PART(WHY) | PART(RUN) | PART(STORY)),
+     {NEEDS("job", "its job"),
+      TAKES("at_ms", "the due time; else the last"),
+      TAKES("run", "one of its runs, where several are due at that time"),
+      LOCAL}},
+
+    {"/v1/logs", "What a run wrote; of a due time with parts, those",
+     JSON(LOGS, PART(LOG) | PART(RUN)), {OF_LAST_RUN, OF_RUN, LOCAL}},
+
+    {"/v1/logs/text", "What a run wrote, as it is",
+     CONTROL_LOGS, 0, &format_text, ROUTE_ENDS, {OF_LAST_RUN, OF_RUN, LOCAL}},
+
+    {"/v1/logs/events", "What a run wrote and writes, until it ends",
+     CONTROL_LOGS, PART(LOG) | PART(RUN), &format_events, ROUTE_FOLLOWS, {OF_LAST_RUN, OF_RUN}},
+
+    {"/v1/events", "Runs as they start (unless they are over in a moment) and end, and members and jobs as "
+                   "they change, on any node. Of a job its life (even: deleted), version and pause; of a run "
+                   "what its node knows. `watch` counts what was too much to tell",
+     CONTROL_WATCH, PART(WATCH) | PART(RUN) | PART(MEMBER) | PART(JOB), &format_events, ROUTE_BROADCAST,
+     {{0}}},
+
+    {"/v1/metrics", "What each node has counted, and how each job fares",
+     JSON(METRICS, PART(METER) | PART(STANDING)), {WITHOUT_JOBS, LOCAL}},
+
+    {"/metrics", "The same for Prometheus",
+     CONTROL_METRICS, 0, &format_prometheus, ROUTE_ENDS, {WITHOUT_JOBS, LOCAL}},
+
+    {"/v1/authority", "The signed records that say who may sign, and who is a node",
+     JSON(AUTHORITY, PART(RECORD)), {TAKES("from_number", "from this entry on")}},
+
+    {"/v1/records", "Hands over records that an operator has signed; answered when they are durable",
+     JSON(PUT, PART(PUT)), {{0}}},
 };
 // clang-format on
 
