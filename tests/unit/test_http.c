@@ -11,10 +11,9 @@
 
 #include <cmocka.h>
 
-#include "node/io/http/format.h"
-#include "node/io/http/gate.h"
+#include "node/io/http/site.h"
 
-enum { LARGE_SIZE = HTTP_UNSENT_SIZE_MAX / 2 - 4096, SOCKET_COUNT_MAX = 32 };
+enum { LARGE_SIZE = HTTP_UNSENT_SIZE_MAX / 2 - 4096, SOCKET_COUNT_MAX = 200 };
 
 static uv_loop_t loop;
 static struct http server;
@@ -58,17 +57,24 @@ static int tear_down(void **state)
     return uv_loop_close(&loop) || server.unsent_size;
 }
 
-// A client with little room, whose head has been admitted. Of a body that is too large much comes with it.
-static int ask(size_t answer_size, bool has_token, size_t body_size)
+// A client with little room.
+static int connect_to(const struct http *http)
 {
     const struct sockaddr_in to = {.sin_family = AF_INET,
-                                   .sin_port = htons(server.address.port),
+                                   .sin_port = htons(http->address.port),
                                    .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    const size_t count = admitted_count;
     int client = sockets[socket_count++] = socket(AF_INET, SOCK_STREAM, 0), room = 16 * 1024;
     assert_int_equal(setsockopt(client, SOL_SOCKET, SO_RCVBUF, &room, sizeof room), 0);
     assert_int_equal(setsockopt(client, SOL_SOCKET, SO_SNDBUF, &room, sizeof room), 0);
     assert_int_equal(connect(client, (const struct sockaddr *)&to, sizeof to), 0);
+    return client;
+}
+
+// One whose head has been admitted. Of a body that is too large much comes with it.
+static int ask(size_t answer_size, bool has_token, size_t body_size)
+{
+    const size_t count = admitted_count;
+    int client = connect_to(&server);
     dprintf(client, "POST /%zu HTTP/1.0\r\n%sContent-Length: %zu\r\n\r\n", answer_size,
             has_token ? "Authorization: yes\r\n" : "", body_size);
     if (body_size > HTTP_BODY_SIZE_MAX)
@@ -152,6 +158,66 @@ static void bodies_have_so_much_room_together(void **state)
     (void)read_answer(late, "200");
 }
 
+static void heads_that_do_not_end_have_so_much_room_together(void **state)
+{
+    int trusted = ask(0, true, 1);
+    (void)state;
+    while (socket_count < SOCKET_COUNT_MAX)
+        dprintf(connect_to(&server), "GET /%0*d", HTTP_HEAD_SIZE_MAX - 1, 0);
+    (void)close(sockets[--socket_count]);
+    (void)read_answer(ask(0, true, 0), "200");
+    assert_true(server.client_count < SOCKET_COUNT_MAX - 20);
+    send_body(trusted, 1);
+    (void)read_answer(trusted, "200");
+}
+
+static void a_flood_of_connections_pushes_nobody_out_before_it_was_heard(void **state)
+{
+    int client = connect_to(&server);
+    (void)state;
+    server.client_count_max = 64;
+    dprintf(client, "GET /0 HTTP/1.0\r\nAuthorization: yes\r\n\r\n");
+    while (socket_count < 100)
+        (void)connect_to(&server);
+    (void)read_answer(client, "200");
+}
+
+// The agent's end is kept open, and says nothing.
+static int connect_to_silence(void *count)
+{
+    int ends[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+    sockets[socket_count++] = ends[1];
+    ++*(size_t *)count;
+    return ends[0];
+}
+
+static void who_asks_and_hangs_up_gets_no_more_work_out_of_the_agent(void **state)
+{
+    static struct site site; // until the loop has closed it
+    size_t asked_count = 0;
+    const uint64_t begun_ms = uv_now(&loop);
+    struct address address;
+    (void)state;
+    site.gateway = (struct gateway){.connect = connect_to_silence, .context = &asked_count};
+    gate_make_token(site.gate.token);
+    assert_true(gate_parse_address("0", &address) && site_open(&site, &loop, &address) == 0);
+    for (int i = 0; i < 3 * GATEWAY_ASKED_COUNT_MAX; i++) {
+        int client = connect_to(&site.http);
+        dprintf(client,
+                "GET /v1/runs?limit=%d HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer %s\r\n\r\n", i,
+                site.gate.token);
+        for (int turn = 0; turn < 8; turn++) {
+            if (turn == 4)
+                shutdown(client, SHUT_RDWR);
+            uv_run(&loop, UV_RUN_NOWAIT);
+        }
+    }
+    site_close(&site);
+    assert_in_range(asked_count, 1,
+                    GATEWAY_ASKED_COUNT_MAX * (1 + (uv_now(&loop) - begun_ms) / GATEWAY_ABANDONED_MS));
+}
+
 static void of_an_agent_that_tells_on_and_on_no_more_is_kept_than_a_fleet_has(void **state)
 {
     const struct control_reply reply = {.kind = CONTROL_REPLY_METER,
@@ -178,6 +244,9 @@ int main(void)
         TEST(who_has_not_read_for_longest_makes_room),
         TEST(who_is_refused_amid_its_body_hears_why),
         TEST(bodies_have_so_much_room_together),
+        TEST(heads_that_do_not_end_have_so_much_room_together),
+        TEST(a_flood_of_connections_pushes_nobody_out_before_it_was_heard),
+        TEST(who_asks_and_hangs_up_gets_no_more_work_out_of_the_agent),
         cmocka_unit_test(of_an_agent_that_tells_on_and_on_no_more_is_kept_than_a_fleet_has),
     };
     signal(SIGPIPE, SIG_IGN);

@@ -103,7 +103,7 @@ static void gone(struct http_watcher *watcher, struct http_client *client)
     while (exchange->clients[at] != client)
         at++;
     exchange->clients[at] = exchange->clients[--exchange->client_count];
-    if (!exchange->client_count)
+    if (!exchange->client_count && (!exchange->is_asked || exchange->has_begun))
         end(exchange);
 }
 
@@ -161,6 +161,10 @@ static void begin(struct gateway_exchange *exchange)
 
 static void pass_on(struct gateway_exchange *exchange)
 {
+    if (!exchange->client_count) {
+        end(exchange);
+        return;
+    }
     if (!exchange->has_begun)
         begin(exchange);
     for (size_t i = 0; i < exchange->client_count; i++) {
@@ -208,7 +212,7 @@ static void write_on(struct gateway_exchange *exchange)
     while (exchange->call.route->format->more(&exchange->body)) {
         if (exchange->body.text.size >= GATEWAY_SMALL_SIZE)
             pass_on(exchange);
-        if (exchange->stuck_ms)
+        if (exchange->stuck_ms || is_over(exchange))
             return;
     }
     send_rest(exchange, &head);
@@ -376,12 +380,14 @@ static void look(uv_timer_t *timer)
     struct tally tally = take_tally(gateway);
     bool is_early = false;
     for (struct gateway_exchange *one = gateway->exchanges; one; one = one->next) {
-        if (one->is_asked)
+        if (!one->client_count && now_ms(gateway) >= one->sent_ms + GATEWAY_ABANDONED_MS)
+            end(one);
+        else if (one->is_asked)
             keep_alive(one);
         else if (!is_early)
             is_early = !take_turn(one, &tally);
     }
-    if (gateway->exchanges)
+    if (gateway->exchanges && !uv_is_active((uv_handle_t *)timer)) // else one has ended, and left a place
         uv_timer_start(timer, look, is_early ? GATEWAY_PACE_MS : LOOK_MS, 0);
 }
 

@@ -7,7 +7,7 @@
 // The agent is spared: it hears GATEWAY_ASKED_COUNT_MAX questions at once and one each GATEWAY_PACE_MS on
 // average. Who asks what is queued already shares that answer, which is thus never older than its request;
 // unless it turns out large: then each gets one of its own, at its own pace. Who holds up others by not
-// reading is sent away.
+// reading is sent away. A question keeps its place when its client hangs up, for the disk still works on it.
 #ifndef NODE_IO_HTTP_GATEWAY_H
 #define NODE_IO_HTTP_GATEWAY_H
 
@@ -23,6 +23,7 @@ enum {
     GATEWAY_SMALL_SIZE =
         64 * 1024, // of an answer; as much may wait for a client before no more is read for it
     GATEWAY_BEHIND_SIZE_MAX = 256 * 1024, // of a broadcast
+    GATEWAY_ABANDONED_MS = 5000,          // then it has no place any more: the disk may hang
     GATEWAY_HEARTBEAT_MS = 15000,
 };
 

@@ -10,6 +10,9 @@
 
 enum { READ_SIZE = 16 * 1024, BACKLOG = 1024, SWEEP_MS = 1000, PARTING_MS = 2000 };
 
+// libuv before 1.45 accepts for as long as connections come, and meanwhile hears none of them.
+enum { ACCEPT_COUNT_MAX = 16 }; // in one turn of the loop
+
 // Left alone, the kernel keeps megabytes for each who does not read, out of what the fleet's links need too.
 enum { KERNEL_STRANGER_SIZE = 32 * 1024, KERNEL_TRUSTED_SIZE = 192 * 1024 };
 
@@ -31,16 +34,16 @@ struct http_client {
     uv_shutdown_t shutdown;
     http_parser parser;
     enum state state;
-    bool is_trusted, has_begun, is_in_value, is_whole, stays, is_chunked;
+    bool is_trusted, is_being_parsed, has_begun, is_in_value, is_whole, stays, is_chunked;
     uint64_t deadline_ms; // READING and PARTING
     uint64_t moved_ms;    // when it last took something, or had nothing to take
     size_t queued_size;   // what libuv had left to write then
     struct buffer input;  // not parsed yet
     struct buffer head;   // the target, then names and values; a zero behind each
     struct buffer body;
-    size_t body_room;      // its part of `bodies_size`
-    struct buffer writing; // with libuv
-    struct buffer output;  // said meanwhile
+    size_t head_room, body_room; // its parts of `heads_size` and `bodies_size`
+    struct buffer writing;       // with libuv
+    struct buffer output;        // said meanwhile
 };
 
 static uint64_t now_ms(const struct http_client *client)
@@ -70,19 +73,28 @@ static void forget_body(struct http_client *client)
     buffer_deinit(&client->body);
 }
 
+// Counts what is kept of its requests: nothing, where none will be answered.
+static void weigh(struct http_client *client)
+{
+    if (client->state == PARTING || is_dropped(client)) {
+        buffer_deinit(&client->input);
+        buffer_deinit(&client->head);
+        forget_body(client);
+    }
+    client->http->heads_size -= client->head_room;
+    client->head_room = client->input.capacity + client->head.capacity;
+    client->http->heads_size += client->head_room;
+}
+
 static void client_free(uv_handle_t *handle)
 {
     struct http_client *client = handle->data;
     if (client->watcher)
         client->watcher->gone(client->watcher, client);
-    buffer_deinit(&client->input);
-    buffer_deinit(&client->head);
-    forget_body(client);
-    buffer_deinit(&client->writing);
-    buffer_deinit(&client->output);
     free(client);
 }
 
+// What it holds goes at once: a thousand may be dropped in one turn of the loop.
 void http_drop(struct http_client *client)
 {
     struct http_client **link = &client->http->clients;
@@ -94,6 +106,10 @@ void http_drop(struct http_client *client)
     client->http->client_count--;
     client->http->unsent_size -= http_unsent_size(client);
     uv_close((uv_handle_t *)&client->tcp, client_free);
+    buffer_deinit(&client->writing);
+    buffer_deinit(&client->output);
+    if (!client->is_being_parsed)
+        weigh(client);
 }
 
 void http_watch(struct http_client *client, struct http_watcher *watcher)
@@ -130,15 +146,15 @@ static bool goes_before(const struct http_client *a, const struct http_client *b
     return a->is_trusted != b->is_trusted ? b->is_trusted : a->moved_ms <= b->moved_ms;
 }
 
-// Not the one for which most waits: many who each leave a little unread would cost a good reader its answer.
-static void drop_deafest(struct http *http)
+// Not the one that holds most: many who each leave a little unread would cost a good reader its answer.
+static void drop_holder(struct http *http, size_t (*held_size)(const struct http_client *client))
 {
-    struct http_client *deafest = NULL;
+    struct http_client *first = NULL;
     for (struct http_client *client = http->clients; client; client = client->next)
-        if (http_unsent_size(client) && (!deafest || goes_before(client, deafest)))
-            deafest = client;
-    assert(deafest);
-    http_drop(deafest);
+        if (held_size(client) && (!first || goes_before(client, first)))
+            first = client;
+    assert(first);
+    http_drop(first);
 }
 
 // Mostly the kernel takes it at once, and nothing is kept.
@@ -181,12 +197,14 @@ static void written(uv_write_t *request, int status)
 static void send_output(struct http_client *client, size_t size_before)
 {
     struct http *http = client->http;
-    if (is_dropped(client))
+    if (is_dropped(client)) {
+        buffer_deinit(&client->output);
         return;
+    }
     http->unsent_size += client->output.size - size_before;
     flush(client);
     while (http->unsent_size > HTTP_UNSENT_SIZE_MAX)
-        drop_deafest(http);
+        drop_holder(http, http_unsent_size);
 }
 
 static void add_head(struct http_client *client, const struct http_head *head)
@@ -427,13 +445,34 @@ static void parse(struct http_client *client)
                     http_errno_description(HTTP_PARSER_ERRNO(&client->parser)));
 }
 
+static size_t head_room_of(const struct http_client *client)
+{
+    return client->head_room;
+}
+
+static void take_input(struct http_client *client)
+{
+    client->is_being_parsed = true;
+    parse(client);
+    client->is_being_parsed = false;
+    weigh(client);
+    while (client->http->heads_size > HTTP_HEADS_SIZE_MAX)
+        drop_holder(client->http, head_room_of);
+}
+
+static void accept_client(struct http *http);
+
 static void take_turns(uv_idle_t *idle)
 {
     struct http *http = idle->data;
     uv_idle_stop(idle);
+    if (http->knock_count > ACCEPT_COUNT_MAX)
+        accept_client(http);
+    http->knock_count = 0;
     // A client that is dropped meanwhile still knows the next, until the loop frees it.
     for (struct http_client *client = http->clients; client; client = client->next)
-        parse(client);
+        if (client->input.size)
+            take_input(client);
 }
 
 static void give_memory(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
@@ -451,7 +490,7 @@ static void bytes_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory
         http_drop(client);
     } else if (client->state != PARTING) {
         buffer_add(&client->input, memory->base, (size_t)size);
-        parse(client);
+        take_input(client);
     }
 }
 
@@ -486,11 +525,9 @@ static void drop_oldest_stranger(struct http *http)
     http_drop(oldest);
 }
 
-static void connected(uv_stream_t *listener, int status)
+static void accept_client(struct http *http)
 {
-    struct http *http = listener->data;
-    if (status < 0)
-        return;
+    uv_stream_t *listener = (uv_stream_t *)&http->listener;
     struct http_client *client = base_alloc(1, sizeof *client);
     *client = (struct http_client){
         .next = http->clients, .http = http, .deadline_ms = uv_now(listener->loop) + HTTP_REQUEST_MS};
@@ -507,6 +544,17 @@ static void connected(uv_stream_t *listener, int status)
         drop_oldest_stranger(http);
     if (!uv_is_active((uv_handle_t *)&http->sweep))
         uv_timer_start(&http->sweep, sweep, SWEEP_MS, SWEEP_MS);
+}
+
+// libuv tells of no other until this one is accepted.
+static void connected(uv_stream_t *listener, int status)
+{
+    struct http *http = listener->data;
+    if (status < 0)
+        return;
+    uv_idle_start(&http->again, take_turns);
+    if (++http->knock_count <= ACCEPT_COUNT_MAX)
+        accept_client(http);
 }
 
 int http_open(struct http *http, uv_loop_t *loop, const struct address *address)

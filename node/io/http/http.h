@@ -7,8 +7,8 @@
 // Nobody can hold much, or for long: a request has HTTP_REQUEST_MS as a whole, however it trickles; a body is
 // read only of who was admitted, and only with a Content-Length, so there is one way to tell where a request
 // ends; who takes nothing for HTTP_STALL_MS goes. When all places are taken, the oldest client that nobody
-// trusts makes room; when too much waits to be sent, such clients go first too, and then who has taken
-// nothing for longest. Parsed by http-parser. RFC 9110 and 9112.
+// trusts makes room; when too much waits to be parsed or sent, such clients go first too, and then who has
+// taken nothing for longest. Parsed by http-parser. RFC 9110 and 9112.
 #ifndef NODE_IO_HTTP_HTTP_H
 #define NODE_IO_HTTP_HTTP_H
 
@@ -20,6 +20,7 @@
 enum {
     HTTP_CLIENT_COUNT_MAX = 1000, // and a quarter of the descriptors that the process may have
     HTTP_HEAD_SIZE_MAX = 8 * 1024,
+    HTTP_HEADS_SIZE_MAX = 1024 * 1024, // that are being read, and what is not parsed yet, of all together
     HTTP_BODY_SIZE_MAX = 256 * 1024,
     HTTP_BODIES_SIZE_MAX = 2 * 1024 * 1024, // that are being read, of all clients together
     HTTP_UNSENT_SIZE_MAX = 2 * 1024 * 1024, // of all clients together
@@ -55,9 +56,10 @@ struct http {
     void (*serve)(struct http *http, struct http_client *client, const struct http_request *request);
     uv_tcp_t listener;
     uv_timer_t sweep;
-    uv_idle_t again;             // for requests that came while the one before was answered
+    uv_idle_t again;             // for connections, and requests, that had to wait for their turn
     struct http_client *clients; // owned, the newest first
-    size_t client_count, client_count_max, unsent_size, bodies_size;
+    size_t client_count, client_count_max, unsent_size, heads_size, bodies_size;
+    size_t knock_count;     // connections that came in this turn of the loop
     struct address address; // as bound
     char *memory;           // owned: what is read goes here first
 };
