@@ -8,6 +8,9 @@
 
 enum { FRAME_HEADER_SIZE = 4, READ_SIZE = 16 * 1024 };
 
+// Events never end, and come as fast as members like. Who is that far behind has to ask anew.
+enum { WATCHER_QUEUE_SIZE_MAX = 2 * 1024 * 1024 };
+
 struct control_client {
     struct control_client *next;
     struct control_server *server;
@@ -18,7 +21,7 @@ struct control_client {
     uv_write_t write;
     struct buffer writing; // frames that are with libuv
     struct buffer output;  // those said meanwhile: thousands of rows take few writes
-    bool is_guest;
+    bool is_guest, is_watching;
     bool is_asking;     // a request is with the core
     bool is_known;      // the core has heard of this client
     size_t untold_size; // said since it was last told that all was taken
@@ -100,6 +103,7 @@ static void ask(struct control_client *client, struct bytes message)
         refuse_guest(client);
     } else {
         client->is_asking = client->is_known = true;
+        client->is_watching = event.is.control.request.kind == CONTROL_WATCH;
         client->untold_size = 0;
         feed_event(client->server->feed, &event);
     }
@@ -307,7 +311,8 @@ static void send_frame(struct control_client *client, struct bytes message)
 {
     size_t size = FRAME_HEADER_SIZE + message.size;
     size_t unread_size = uv_stream_get_write_queue_size((uv_stream_t *)&client->pipe) + client->output.size;
-    if (unread_size + size > client->server->queue_size_max) {
+    if (unread_size + size >
+        (client->is_watching ? WATCHER_QUEUE_SIZE_MAX : client->server->queue_size_max)) {
         uv_idle_start(&client->idle, lose_later);
         return;
     }

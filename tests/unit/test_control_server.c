@@ -283,6 +283,27 @@ static void who_does_not_read_its_answer_is_dropped(void **state)
     close(client);
 }
 
+// Events have no end, and a member can make them up.
+static void who_watches_and_does_not_read_is_dropped_early(void **state)
+{
+    (void)state;
+    char text[LIMIT_TEXT_SIZE_MAX] = "";
+    struct buffer frame = {0};
+    int client = join_in();
+    buffer_add_u32(&frame, 0);
+    control_request_encode(&(struct control_request){.kind = CONTROL_WATCH}, &frame);
+    bytes_store(frame.size - 4, frame.data, 4);
+    assert_int_equal(write(client, frame.data, frame.size), (ssize_t)frame.size);
+    buffer_deinit(&frame);
+    support_feed_run(&feed, EVENT_CONTROL, 1);
+    memset(text, 'x', sizeof text - 1);
+    for (size_t sent = 0; sent < 8 * 1024 * 1024; sent += sizeof text)
+        reply(feed.events[0].is.control.client, text, false);
+    support_feed_turn(&feed);
+    assert_int_equal(server.client_count, 0);
+    close(client);
+}
+
 static void too_many_clients_are_turned_away_and_the_others_served(void **state)
 {
     (void)state;
@@ -337,6 +358,7 @@ int main(void)
         TEST(a_client_that_sends_on_and_on_amid_its_request_is_not_read),
         TEST(who_reads_slowly_is_waited_for_and_loses_nothing),
         TEST(who_does_not_read_its_answer_is_dropped),
+        TEST(who_watches_and_does_not_read_is_dropped_early),
         TEST(too_many_clients_are_turned_away_and_the_others_served),
         TEST(a_stranger_is_turned_away),
     };
