@@ -121,6 +121,8 @@ class Api(story.Story):
         for query, said in (("limit=-1", "limit cannot"), ("failed=yes", "failed cannot"), ("job=a%00b", "job cannot"),
                             ("erase=true", "has no erase"), ("%ff=1", "no such parameter")):
             self.assertIn(said, self.http.ask(f"/v1/runs?{query}", status=400)["end"]["text"])
+        for start in ("", "a"):  # what repeats the name is cut between two letters
+            self.assertIn("no node", self.http.ask("/v1/queue", names=start + 510 * "ä", status=404)["end"]["text"])
         self.assertIn("needs ?job=", self.http.ask("/v1/job", status=400)["end"]["text"])
         for text, status in (("hello\n\n", 400), ("GET /v1/status HTTP/1.1\nHEAD\nHost: localhost\n\n", 400),
                              ("POST /v1/records HTTP/1.1\nHEAD\nTransfer-Encoding: chunked\n\n0\n\n", 411),

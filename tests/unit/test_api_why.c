@@ -1,5 +1,8 @@
 // test_api_why.c - why a due time ran, did not, or was none: in order, and without what is beside the point.
+#include "node/core/api/told.h"
+#include "node/core/client/answer.h"
 #include "node/core/event.h"
+#include "proto/message.h"
 #include "tests/unit/support_client.h"
 #include "tests/unit/support_room.h"
 
@@ -192,6 +195,39 @@ static void what_is_about_another_due_time_is_left_out(void **state)
     told(lines, COUNT_OF(lines));
 }
 
+static void a_line_that_is_too_long_is_cut_between_two_letters(void **state)
+{
+    (void)state;
+    char line[LIMIT_TEXT_SIZE_MAX + 1] = "";
+    while (strlen(line) < LIMIT_TEXT_SIZE_MAX)
+        strcat(line, "ä");
+    begin_story();
+    wrote(&other, "main/backup", minute(5), line);
+    assert_int_equal(strlen(hear()->replies[1].is.story.what), LIMIT_TEXT_SIZE_MAX - 2);
+}
+
+static void a_node_tells_its_own_story_and_of_names_that_jobs_can_have(void **state)
+{
+    (void)state;
+    struct buffer body = {0};
+    struct message_story stories[] = {
+        {.job = "main/backup", .stamp = 1, .node = room->self.id, .what = "forged"},
+        {.job = "backup", .stamp = 2, .node = other, .what = "no reply holds it"},
+        {.job = "main/backup", .stamp = 3, .node = other, .what = "its own"}};
+    support_client_ask(room, (struct control_request){.kind = CONTROL_STORY});
+    message_told_encode(&(struct message_told){.number = room->answers.items[0]->query,
+                                               .done = true,
+                                               .stories = stories,
+                                               .story_count = COUNT_OF(stories)},
+                        &body);
+    assert_true(told_received(&room->api, &other, buffer_view(&body)));
+    buffer_deinit(&body);
+    support_client_rows_done(room);
+    const struct support_heard *heard = support_client_hear(room);
+    assert_int_equal(heard->count, 1);
+    assert_string_equal(heard->replies[0].is.story.what, "its own");
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
 
 static void a_claim_within_a_stretch_has_its_verdict(void **state)
@@ -226,6 +262,8 @@ int main(void)
         TEST(lines_of_all_nodes_are_put_in_order_and_told_once),
         TEST(what_a_node_says_of_itself_is_told_if_it_had_to_do_with_it),
         TEST(what_is_about_another_due_time_is_left_out),
+        TEST(a_line_that_is_too_long_is_cut_between_two_letters),
+        TEST(a_node_tells_its_own_story_and_of_names_that_jobs_can_have),
         TEST(a_claim_within_a_stretch_has_its_verdict),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

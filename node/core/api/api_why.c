@@ -33,6 +33,7 @@ static void add_line(struct answer *answer, const struct answer_line *shape, con
         return;
     char text[LIMIT_TEXT_SIZE_MAX];
     FORMAT_TEXT(text, format);
+    name_trim(text);
     struct answer_line *line = APPEND(answer->lines, answer->line_count, answer->line_capacity);
     *line = *shape;
     line->what = base_copy_text(text);

@@ -110,10 +110,9 @@ static int by_stamp(const void *element, const void *key)
 // The oldest are kept, and one more: where the next page begins.
 void api_story_row(struct answer *answer, const struct event_story *story)
 {
-    char namespace_name[NAME_ROOM], name[NAME_ROOM];
     size_t at;
     (void)sorted_find(SORTED(answer->lines, answer->line_count, by_stamp), &story->stamp, &at);
-    if (at > answer->limit || (story->job[0] && !name_split_job(story->job, namespace_name, name)))
+    if (at > answer->limit)
         return;
     if (answer->line_count > answer->limit) {
         free(answer->lines[--answer->line_count].what);

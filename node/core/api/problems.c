@@ -68,6 +68,7 @@ static void add_problem(struct found *found, struct control_problem finding, con
     struct problems *problems = found->problems;
     char text[PROBLEMS_TEXT_ROOM];
     FORMAT_TEXT(text, format);
+    name_trim(text);
     for (size_t i = 0; i < problems->count; i++)
         if (strcmp(problems->list[i], text) == 0)
             return; // jobs may share one

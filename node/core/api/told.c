@@ -58,8 +58,15 @@ static size_t find_peer(const struct api *api, uint64_t query, const struct node
     return SIZE_MAX;
 }
 
+// A node tells its own lines alone.
 static void take_story(const struct telling *telling, const struct message_story *story)
 {
+    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    if (!node_id_equal(&story->node, telling->from) ||
+        (story->job[0] && !(strchr(story->job, '/') && name_split_job(story->job, namespace_name, name)))) {
+        telling->api->self->rejected++;
+        return;
+    }
     struct event_row row = {.kind = EVENT_ROW_STORY};
     row.is.story = (struct event_story){
         .occurrence = story->occurrence, .stamp = story->stamp, .node = story->node, .what = story->what};

@@ -97,6 +97,7 @@ void answer_last(struct answers *answers, uint64_t client, uint32_t exit_status,
 {
     char text[LIMIT_TEXT_SIZE_MAX];
     FORMAT_TEXT(text, format);
+    name_trim(text);
     struct control_reply reply = {
         .kind = CONTROL_REPLY_END, .last = true, .exit_status = exit_status, .text = text, .complete = true};
     answer_reply(answers, client, &reply);

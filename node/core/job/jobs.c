@@ -245,6 +245,7 @@ void jobs_set_problem(struct job *job, const char *format, ...)
 {
     char text[256];
     FORMAT_TEXT(text, format);
+    name_trim(text);
     jobs_clear_problem(job);
     job->problem = base_copy_text(text);
 }

@@ -31,6 +31,7 @@ void story_add(struct self *self, const struct job *job, const struct known_key 
 {
     char text[LIMIT_TEXT_SIZE_MAX];
     FORMAT_TEXT(text, format);
+    name_trim(text);
     struct effect_write write = line_of(self, text);
     if (job)
         snprintf(write.story.job, sizeof write.story.job, "%s", job->name);
