@@ -71,6 +71,19 @@ class Signing(story.Story):
         self.assertIn("no job lab/other", web.ask("/person/apply", renamed, 409)["end"]["text"])
         self.assertEqual(web.ask("/person/apply", edit)["done"]["changed"], ["lab/backup"])
         self.assertIn("version 2", web.ask("/person/apply", edit | {"text": TEXT}, 409)["end"]["text"])
+        self.check_that_nothing_hides(web)
+
+    def check_that_nothing_hides(self, web):
+        long = TEXT.replace("backup", "long").replace('run: ["true"]', "shell: |" + 1500 * "\n      true" + "\n      date")
+        web.ask("/person/apply", {"text": long + '    note: "a\\u202eb\\U000e0041"\n', "version": ""})
+        shown = web.ask("/person/job", job="lab/long")
+        edit = {"text": shown["text"], "version": shown["version"]}
+        with self.subTest("a letter that turns the line round, and one that is not seen"):
+            self.assertIn('note: "a\\u202eb\\U000e0041"', shown["text"])
+            self.assertEqual(web.ask("/person/check", edit)["diff"], "")
+        with self.subTest("the end of a long script"):
+            self.assertEqual(web.ask("/person/check", edit | {"text": shown["text"].replace("date", "halt")})["diff"].split(),
+                             ["-", "date", "+", "halt"])
 
     def test_orders_are_those_of_the_command_line(self):
         node = self.fleet.first_node()

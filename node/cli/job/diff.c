@@ -6,20 +6,22 @@
 #include "node/cli/output/terminal.h"
 
 struct lines {
-    struct bytes items[DIFF_LINE_COUNT_MAX + 1];
+    struct bytes items[DIFF_LINE_COUNT_MAX];
     size_t count;
 };
 
-static void split(struct bytes text, struct lines *ret)
+// Returns what there was no room for.
+static struct bytes split(struct bytes text, struct lines *ret)
 {
     ret->count = 0;
-    while (text.size && ret->count <= DIFF_LINE_COUNT_MAX) {
+    while (text.size && ret->count < DIFF_LINE_COUNT_MAX) {
         const uint8_t *end = memchr(text.data, '\n', text.size);
         size_t size = end ? (size_t)(end - text.data) : text.size;
         ret->items[ret->count++] = bytes_of(text.data, size);
         size += end != NULL;
         text = bytes_of(text.data + size, text.size - size);
     }
+    return text;
 }
 
 static void print_one(char sign, struct bytes line, FILE *out)
@@ -50,11 +52,8 @@ static uint16_t *measure(const struct lines *before, const struct lines *after)
     return length;
 }
 
-void diff_print(struct bytes before, struct bytes after, FILE *out)
+static void print_lines(const struct lines *old, const struct lines *new, FILE *out)
 {
-    struct lines *old = base_alloc(1, sizeof *old), *new = base_alloc(1, sizeof *new);
-    split(before, old);
-    split(after, new);
     uint16_t *length = measure(old, new);
     size_t width = new->count + 1, i = 0, j = 0;
     while (i < old->count || j < new->count) {
@@ -69,6 +68,16 @@ void diff_print(struct bytes before, struct bytes after, FILE *out)
         }
     }
     free(length);
+}
+
+void diff_print(struct bytes before, struct bytes after, FILE *out)
+{
+    struct lines *old = base_alloc(1, sizeof *old), *new = base_alloc(1, sizeof *new);
+    while (before.size || after.size) {
+        before = split(before, old);
+        after = split(after, new);
+        print_lines(old, new, out);
+    }
     free(old);
     free(new);
 }

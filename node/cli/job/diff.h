@@ -1,7 +1,8 @@
 // diff.h - which lines two texts do not share.
 //
-// Source: the longest common subsequence by dynamic programming (Wagner & Fischer 1974); job definitions
-// are short, so its square cost does not matter. None has DIFF_LINE_COUNT_MAX lines; more are not looked at.
+// Source: the longest common subsequence by dynamic programming (Wagner & Fischer 1974); its cost is
+// square, so long texts are compared DIFF_LINE_COUNT_MAX lines at a time. Then more may be shown than has
+// changed, never less.
 #ifndef NODE_CLI_JOB_DIFF_H
 #define NODE_CLI_JOB_DIFF_H
 

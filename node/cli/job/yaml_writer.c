@@ -37,11 +37,11 @@ static bool is_plain(const char *text)
     return strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/_.+-") == size;
 }
 
-// What YAML does not let stand in a double-quoted text as it is.
+// What YAML does not let stand in a double-quoted text as it is, and what would deceive who signs it.
 static bool needs_escape(uint32_t c)
 {
-    return c < 0x20 || c == '"' || c == '\\' || (c >= 0x7f && c < 0xa0) || c == 0x2028 || c == 0x2029 ||
-           c == 0xfeff || c == 0xfffe || c == 0xffff;
+    return c < 0x20 || c == '"' || c == '\\' || (c >= 0x7f && c < 0xa0) || c == 0xfffe || c == 0xffff ||
+           terminal_is_deceptive(c);
 }
 
 void yaml_writer_value(struct buffer *out, const char *text)
@@ -61,7 +61,11 @@ void yaml_writer_value(struct buffer *out, const char *text)
         else if (c == '\n' || c == '\t')
             buffer_add_format(out, "\\%c", c == '\n' ? 'n' : 't');
         else if (needs_escape(c))
-            buffer_add_format(out, c < 0x100 ? "\\x%02" PRIx32 : "\\u%04" PRIx32, c);
+            buffer_add_format(out,
+                              c < 0x100     ? "\\x%02" PRIx32
+                              : c < 0x10000 ? "\\u%04" PRIx32
+                                            : "\\U%08" PRIx32,
+                              c);
         else
             buffer_add(out, rest.data, size);
         rest = bytes_of(rest.data + size, rest.size - size);

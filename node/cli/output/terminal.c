@@ -45,6 +45,11 @@ static bool is_within(uint32_t character, const struct range *ranges, size_t cou
     return false;
 }
 
+bool terminal_is_deceptive(uint32_t character)
+{
+    return is_within(character, DECEPTIVE, COUNT_OF(DECEPTIVE));
+}
+
 size_t terminal_decode(struct bytes text, uint32_t *ret_character)
 {
     size_t size = text.size == 0 ? 0 : text.data[0] == 0 ? 1 : name_character_size(text);
@@ -90,7 +95,7 @@ void terminal_escape(struct bytes text, enum terminal_lines lines, struct buffer
         if (size == 0) {
             add_escape(out, text.data[0]);
             size = 1;
-        } else if (!passes && (is_control || is_within(character, DECEPTIVE, COUNT_OF(DECEPTIVE)))) {
+        } else if (!passes && (is_control || terminal_is_deceptive(character))) {
             add_escape(out, character);
         } else {
             buffer_add(out, text.data, size);

@@ -32,6 +32,8 @@ void terminal_escape(struct bytes text, enum terminal_lines lines, struct buffer
 // The same, as a fresh string of one line; free() it.
 char *terminal_escape_text(const char *text);
 
+bool terminal_is_deceptive(uint32_t character); // it is not seen, or reorders what stands around it
+
 // Columns of valid or invalid UTF-8 as terminal_escape leaves it.
 size_t terminal_width(const char *text);
 
