@@ -20,7 +20,7 @@ static const struct command_option APPLY[] = {
     {"prune", NULL, false, "also delete jobs of these namespaces that no file has"},
     {"yes", NULL, false, "with --prune: delete without asking"},
     {"user", "NAME", false, "with whose rights jobs run that name no user"},
-    {"replaces", "RECORD", false, "one job, if its record (show --json) is still this, or none"},
+    {"replaces", "RECORDS", false, "one job, if its record,conflict,... (show --json) are these, or none"},
     PRINT_RECORDS,
 };
 

@@ -80,7 +80,7 @@ def by_web(node, *options, terminal=None):
             fcntl.ioctl(terminal, termios.TIOCSCTTY, 0)
 
     process = subprocess.Popen(node.command("web", "--json", *options), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                               env=node.fleet.environment, text=True, preexec_fn=prepare)
+                               stderr=terminal, env=node.fleet.environment, text=True, preexec_fn=prepare)
     text = ""
     while not text.rstrip().endswith("}"):
         line = process.stdout.readline()

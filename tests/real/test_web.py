@@ -2,6 +2,7 @@
 import json
 import os
 import pty
+import termios
 import time
 
 import fleet
@@ -124,16 +125,20 @@ class Signing(story.Story):
             connection = self.enterContext(web.connect())
             connection.sendall(f"POST /person/{action} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {web.token}\r\n"
                                f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
-            while b"passphrase" not in os.read(terminal, 1000):
-                pass
-            return connection
+            said = b""
+            while b"passphrase" not in said:
+                said += os.read(terminal, 1000)
+            return connection, said.decode()
 
-        connection = begin("apply", json.dumps({"text": TEXT, "version": ""}))
+        connection, said = begin("apply", json.dumps({"text": TEXT, "version": ""}))
+        with self.subTest("what for"):
+            self.assertRegex(said, r"(?s)signs: apply lab/backup.*\+ +zone: Europe/Berlin")
         self.assertIn("passphrase", web.ask("/person/run", {"job": "any"}, 429)["end"]["text"])
         os.write(terminal, b"correct horse\n")
         self.assertIn(b" 200 ", connection.recv(1000))
         begin("run", '{"job": "lab/backup"}')
         web.close()  # does not wait for who is being asked
+        self.assertTrue(termios.tcgetattr(its_end)[3] & termios.ECHO)
         self.assertEqual(node.runs(), [])
 
     def test_printed_records_count_once_they_are_posted_and_a_conflict_is_settled(self):
@@ -152,6 +157,8 @@ class Signing(story.Story):
         web = self.sit(node)
         shown = web.ask("/person/job", job="lab/backup")
         self.assertIn("30 2 ", shown["conflicts"][0]["text"])
+        unaware = {"text": shown["text"], "version": node.ask("show", "lab/backup", status=None)["definition"]["record"]}
+        self.assertIn("another version", web.ask("/person/apply", unaware, 409)["end"]["text"])
         web.ask("/person/apply", {"text": shown["text"], "version": shown["version"]})
         self.assertEqual(http.parts("/v1/jobs", "job", conflicts=True), [])
         for command, is_paused in (("pause", True), ("resume", False), ("run", False)):

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,24 +22,54 @@ enum {
     MEMORY_KIB_MAX = 1024 * 1024,
 };
 
+static const int ENDINGS[] = {SIGINT, SIGTERM};
+static struct { // while the terminal does not echo
+    int terminal;
+    struct termios before;
+    struct sigaction actions[COUNT_OF(ENDINGS)];
+} hushed;
+
+static void echo_again(void)
+{
+    tcsetattr(hushed.terminal, TCSAFLUSH, &hushed.before);
+    for (size_t i = 0; i < COUNT_OF(ENDINGS); i++)
+        sigaction(ENDINGS[i], &hushed.actions[i], NULL);
+}
+
+// A shell would put that right after its own child, but not after one of `katydid web`.
+static void interrupted(int number)
+{
+    echo_again();
+    raise(number);
+}
+
+static bool hush(int terminal)
+{
+    hushed.terminal = terminal;
+    if (tcgetattr(terminal, &hushed.before))
+        return false;
+    struct termios quiet = hushed.before;
+    quiet.c_lflag &= (tcflag_t)~ECHO;
+    for (size_t i = 0; i < COUNT_OF(ENDINGS); i++)
+        sigaction(ENDINGS[i], &(struct sigaction){.sa_handler = interrupted}, &hushed.actions[i]);
+    tcsetattr(terminal, TCSAFLUSH, &quiet);
+    return true;
+}
+
 // One line from the terminal itself, so that a pipe on stdin is left alone; false when there is none.
 static bool ask(const char *question, char **ret_answer)
 {
     int terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
-    struct termios before, quiet;
-    if (terminal < 0 || tcgetattr(terminal, &before)) {
+    if (terminal < 0 || !hush(terminal)) {
         if (terminal >= 0)
             close(terminal);
         return false;
     }
     char answer[PASSPHRASE_SIZE_MAX + 1];
-    quiet = before;
-    quiet.c_lflag &= (tcflag_t)~ECHO;
-    tcsetattr(terminal, TCSAFLUSH, &quiet);
     bool is_asked = dprintf(terminal, "%s", question) > 0;
     ssize_t part =
         is_asked ? read(terminal, answer, sizeof answer - 1) : -1; // a terminal gives a line at a time
-    tcsetattr(terminal, TCSAFLUSH, &before);
+    echo_again();
     dprintf(terminal, "\n");
     close(terminal);
     answer[MAX_OF(part, (ssize_t)0)] = '\0';

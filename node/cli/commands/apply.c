@@ -97,13 +97,27 @@ static void draft_step(struct session *session, struct step *step, const struct 
     definition->settle_count = 0; // they lie in `base`
 }
 
+static int check_settled(const struct plan *plan, const struct job_view *view)
+{
+    struct job_change_base base;
+    job_view_base(&plan->session.trust, view, &base);
+    for (size_t i = 0; i < base.settle_count; i++)
+        if (!name_is_listed(print_hex(&base.settles[i], HASH_SIZE).text, plan->replaces))
+            return print_failure("%s has another version, made at the same time, which signing would do away "
+                                 "with; nothing was signed: look at it anew",
+                                 name_short_job(view->job));
+    return COMMAND_DONE;
+}
+
 // So that what is signed follows what its author saw.
 static int check_replaced(const struct plan *plan, const struct job_view *view)
 {
     const char *name = name_short_job(view->job);
-    if (!plan->replaces ||
-        strcmp(plan->replaces, view->row ? print_hex(&view->signed_.id, HASH_SIZE).text : "none") == 0)
+    if (!plan->replaces || (!view->row && strcmp(plan->replaces, "none") == 0))
         return COMMAND_DONE;
+    if (view->row &&
+        strncmp(plan->replaces, print_hex(&view->signed_.id, HASH_SIZE).text, 2 * HASH_SIZE) == 0)
+        return check_settled(plan, view);
     if (!view->row)
         return print_failure("there is no job %s to replace: it was deleted meanwhile, or has another name "
                              "in the text; nothing was signed",

@@ -8,7 +8,7 @@
 #include "node/cli/output/print.h"
 #include "node/io/http/route.h"
 
-enum { CALL_COUNT_MAX = 8, ARGUMENT_COUNT_MAX = 16, WORD_SIZE_MAX = 1024 };
+enum { CALL_COUNT_MAX = 8, ARGUMENT_COUNT_MAX = 16, WORD_SIZE_MAX = 2048 };
 
 #define FILE_HEAD "katydid: 1\njobs:"
 
@@ -176,11 +176,17 @@ static void tell_job(struct web_person_call *call)
     const json_t *definition = json_object_get(shown, "definition"),
                  *others = json_object_get(shown, "conflicts");
     json_t *answer = version_document(definition);
-    for (size_t i = 0; i < json_array_size(others); i++)
+    struct buffer version = {0};
+    buffer_add_text(&version, text_in(definition, "record"));
+    for (size_t i = 0; i < json_array_size(others); i++) {
         json_array_append_new(conflicts, version_document(json_array_get(others, i)));
-    json_object_update_new(answer, json_pack("{s:s, s:s, s:o}", "job", text_in(shown, "name"), "version",
-                                             text_in(definition, "record"), "conflicts", conflicts));
+        if (i < LIMIT_SETTLED_COUNT_MAX)
+            buffer_add_format(&version, ",%s", text_in(json_array_get(others, i), "record"));
+    }
+    json_object_update_new(answer, json_pack("{s:s, s:o, s:o}", "job", text_in(shown, "name"), "version",
+                                             document_bytes(buffer_view(&version)), "conflicts", conflicts));
     respond(call, 200, answer);
+    buffer_deinit(&version);
     json_decref(shown);
 }
 
@@ -216,11 +222,24 @@ static void ask_check(struct web_person_call *call)
     start(call, &words, asked(call, "text"), ask_difference);
 }
 
-// Who is asked for a passphrase on the terminal has to know what for.
+// Who is asked for a passphrase on the terminal has to know what for: the link may be in other hands.
+static void sign_text(struct web_person_call *call)
+{
+    if (refuse_if_failed(call))
+        return;
+    json_t *plan = printed(call);
+    const json_t *added = json_array_get(json_object_get(plan, "added"), 0),
+                 *changed = json_array_get(json_object_get(plan, "changed"), 0);
+    print_notice("the page signs: apply %s",
+                 added || changed ? json_string_value(added ? added : changed) : "");
+    fputs(text_in(plan, "diff"), stderr); // harmless already
+    json_decref(plan);
+    start_apply(call, asked(call, "text"), false, tell_done);
+}
+
 static void ask_apply(struct web_person_call *call)
 {
-    print_notice("the page signs: apply");
-    start_apply(call, asked(call, "text"), false, tell_done);
+    start_apply(call, asked(call, "text"), true, sign_text);
 }
 
 static void ask_order(struct web_person_call *call)

@@ -7,15 +7,13 @@
 //   GET  /person/me           {"operator": NAME, "is_sealed": bool, "problem": ""}; with a problem nobody
 //                             can sign here
 //   GET  /person/job?job=JOB  {"job", "text", "version", "by", "conflicts": [{"text", "by", "at"}]}: each
-//   text
-//                             is a whole job file; `version` names the definition, and is only passed back
+//                             text is a whole job file; `version` names them all, and is only passed back
 //   POST /person/check        {"text", "version"} -> {"is_fine": bool, "explanation", "diff", "said"}: what
 //                             `check` prints; the lines "- old" and "+ new" that signing would change, "" if
 //                             none; mistakes ("stdin:LINE:COLUMN: ...") and warnings. Nothing is signed
 //   POST /person/apply        {"text", "version"}: the text holds one job, and `version` is that of
-//   /person/job,
-//                             or "" for a job that is not there yet. Refused if that is no longer so. Settles
-//                             the conflicts of the job, also where the text is unchanged
+//                             /person/job, or "" for a job that is not there yet. Refused if that is no
+//                             longer so. Settles the conflicts of the job, also where the text is unchanged
 //   POST /person/run, /pause, /resume   {"job"}; pause also takes "for" ("2h") and "note"
 //   POST /person/cancel       {"run"} or {"job"}
 //
