@@ -75,7 +75,8 @@ export function Job({ name }) {
     const pace = { on: (kind, data) => kind === "member" || data?.job === whole, everyMs: 5000 };
     const asked = useAsk("/v1/job", { job: whole, fields: FIELDS }, pace);
     const history = useAsk("/v1/runs", { job: whole, limit: RUN_COUNT, fields: RUN_FIELDS }, pace);
-    const job = partsOf(asked.answer, "job").find(({ when }) => when), runs = runsOf(history.answer);
+    const told = partsOf(asked.answer, "job").find(({ when }) => when), runs = runsOf(history.answer);
+    const job = told && { ...told, job: whole }; // the buttons sign for the job in the heading, whichever the agent tells of
     return (
         <>
             <h1>{shortJob(whole)} {job?.paused && <small class="state warn">paused</small>}</h1>

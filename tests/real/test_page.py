@@ -67,6 +67,7 @@ class OneFleet(Page):
         timeline.check_trouble(self.tab)
         self.check_settling()
         self.check_signing()
+        self.check_lying_agent()
         self.assert_no_faults()
         web.close()
 
@@ -229,6 +230,18 @@ class OneFleet(Page):
         tab.page("click", "text=Sign as")
         tab.wait("[role=status]", "Signed")
         self.nas.run("show", "hello")
+
+    def check_lying_agent(self):
+        """Asked for one job, it tells of another."""
+        tab = self.tab
+        tab.page("evaluate", """void (fetch = ((honest) => (url, options) =>
+            honest(url.replace("v1/job?job=main/hello", "v1/job?job=main/scrub"), options))(fetch))""")
+        tab.go("#/jobs/hello")
+        tab.wait("dl", "30 4 2")
+        tab.page("click", "text=Pause")
+        tab.wait("[role=status]", "is paused")
+        self.assertEqual([self.nas.ask("show", job, status=None)["paused"] for job in ("hello", "scrub")], [True, False])
+        tab.wait("[aria-label=Definition]", "hello:")
 
 
 class Measured(Page):
