@@ -8,11 +8,18 @@ import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, Strip, runsOf } from "./rows.jsx";
 import { shortJob, time, wholeJob } from "./words.js";
 
-const RUN_COUNT = 25;
-const FIELDS = "job,version,when,where,owner,keepers,paused,running,next_times,last_due_ms,last_status,problem,needs_person,conflict_count";
+const RUN_COUNT = 25, TURN_COUNT = 256; // of each node; what runs comes first
+const FIELDS = "job,version,when,where,owner,keepers,paused,next_times,last_due_ms,last_status,problem,needs_person,conflict_count";
 
-export function JobState({ job }) {
-    if (job.running) return <State word="running" />;
+// The jobs that run on any node; of one job, or of all. A job's own `running` is about the node that was asked.
+export function useRunning(job) {
+    const on = (name, data) => name === "member" || (name === "run" && (!job || data.job === job));
+    const { answer } = useAsk("/v1/queue", { job, limit: job ? 1 : TURN_COUNT, fields: "job,state" }, { on, everyMs: 5000 });
+    return new Set(partsOf(answer, "turn").filter(({ state }) => state === "running").map((turn) => turn.job));
+}
+
+export function JobState({ job, running }) {
+    if (running.has(job.job)) return <State word="running" />;
     if (!job.last_due_ms || job.last_status === "open") return <span class="quiet">not yet</span>;
     return <><State word={job.last_status} /> <span class="quiet"><Relative atMs={Math.min(job.last_due_ms, nowMs())} /></span></>;
 }
@@ -71,7 +78,7 @@ const nextTimes = ({ next_times }) =>
     next_times.length > 0 && next_times.map((atMs) => <div>{time(atMs, nowMs())} <span class="quiet"><Relative atMs={atMs} /></span></div>);
 
 export function Job({ name }) {
-    const whole = wholeJob(name), person = usePerson();
+    const whole = wholeJob(name), person = usePerson(), running = useRunning(whole);
     const pace = { on: (kind, data) => kind === "member" || data?.job === whole, everyMs: 5000 };
     const asked = useAsk("/v1/job", { job: whole, fields: FIELDS }, pace);
     const history = useAsk("/v1/runs", { job: whole, limit: RUN_COUNT, fields: RUN_FIELDS }, pace);
@@ -92,7 +99,7 @@ export function Job({ name }) {
                             <Facts facts={[
                                 ["When", job.when],
                                 ["Where", job.where],
-                                ["Last", <JobState job={job} />],
+                                ["Last", <JobState job={job} running={running} />],
                                 [job.paused ? "Next, if resumed" : "Next", nextTimes(job)],
                                 ["Owner", job.owner ? <NodeLink name={job.owner} /> : "nobody"],
                                 ["Records at", job.keepers.join(", ")],

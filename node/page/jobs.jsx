@@ -1,7 +1,7 @@
 // jobs.jsx - the list of jobs, a page at a time: the node searches and counts. #/jobs?search=&show=&node=&after=
 import { useEffect } from "preact/hooks";
 import { partsOf } from "./api.js";
-import { Job, JobState } from "./job.jsx";
+import { Job, JobState, useRunning } from "./job.jsx";
 import { kinds, useAsk } from "./live.js";
 import { NoJobs } from "./now.jsx";
 import { Caveat, JobLink, NodeLink, Relative, Search, Sentence, State, Table } from "./parts.jsx";
@@ -11,10 +11,10 @@ import { JobStrip } from "./rows.jsx";
 import { count, number } from "./words.js";
 
 const PAGE_COUNT = 50;
-const FIELDS = "job,when,where,owner,paused,running,next_ms,last_due_ms,last_status,problem,needs_person,conflict_count,job_count,match_count";
+const FIELDS = "job,when,where,owner,paused,next_ms,last_due_ms,last_status,problem,needs_person,conflict_count,job_count,match_count";
 const FILTERS = [["", "All"], ["failed", "Need you"], ["paused", "Paused"], ["conflicts", "Conflicts"]];
 
-const COLUMNS = [
+const columnsOf = (running) => [
     ["Job", (job) => (
         <>
             <JobLink job={job.job} /> {job.conflict_count > 0 && <State word="conflict" tone="warn" />}
@@ -23,7 +23,7 @@ const COLUMNS = [
     ), "name"],
     ["When", (job) => job.when, "wide"],
     ["Where", (job) => job.where, "wide"],
-    ["Last", (job) => <JobState job={job} />, "last"],
+    ["Last", (job) => <JobState job={job} running={running} />, "last"],
     ["Outcomes", (job) => <JobStrip job={job.job} lastDueMs={job.last_due_ms} />, "outcomes"],
     ["Next", (job) => (job.paused ? <span class="state warn">paused</span> : <Relative atMs={job.next_ms} />), "tight next"],
     ["Owner", (job) => <NodeLink name={job.owner} />, "wide"],
@@ -37,7 +37,7 @@ function List({ query: { search = "", show = "", node = "", after = "" } }) {
         { on: kinds("run", "job", "member"), everyMs: 5000, keeps: true });
     const found = partsOf(asked.answer, "job"), jobs = found.slice(0, PAGE_COUNT), [tally] = partsOf(asked.answer, "tally");
     const link = (change) => linkTo("jobs", "", { search, show, node, ...change });
-    const person = usePerson(), isFiltered = search || show || node;
+    const person = usePerson(), running = useRunning(), isFiltered = search || show || node;
     useEffect(() => void scrollTo(0, 0), [after]);
     return (
         <>
@@ -50,7 +50,7 @@ function List({ query: { search = "", show = "", node = "", after = "" } }) {
                 {node && <button aria-pressed onClick={() => go(link({ node: "" }))}>Owned by {node} ✕</button>}
                 {person?.canSign && <a class="button last-tool" href={linkTo("edit")}>New job</a>}
             </div>
-            <Table rows={jobs} keyOf={({ job }) => job} columns={COLUMNS} />
+            <Table rows={jobs} keyOf={({ job }) => job} columns={columnsOf(running)} />
             {tally && !jobs.length && (tally.job_count ? <p class="quiet">None of {count(tally.job_count, "job")} matches.</p> : <NoJobs />)}
             <div class="tools">
                 {after && <a class="button" href={link({})}>First page</a>}
