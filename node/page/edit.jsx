@@ -4,7 +4,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { ask } from "./api.js";
 import { useLoad } from "./live.js";
-import { Caveat, Section } from "./parts.jsx";
+import { Caveat, Lines, Section } from "./parts.jsx";
 import { Outcome, ReadOnly, usePerson, useSigning } from "./person.jsx";
 import { linkTo } from "./route.js";
 import { shortJob, wholeJob } from "./words.js";
@@ -32,15 +32,11 @@ function useCheck(body) {
     return { ...state, isCurrent: state.body === body };
 }
 
-const toneOfLine = (line) => ({ "+": "good", "-": "bad" })[line[0]] ?? "";
-
-const Difference = ({ text }) => (
-    <pre class="difference">{text.trimEnd().split("\n").map((line) => <div class={toneOfLine(line)}>{line}</div>)}</pre>
-);
+const toneOfLine = (line) => ({ "+": "good", "-": "bad" })[line.trimStart()[0]];
 
 const Conflicts = ({ conflicts, onTake }) => conflicts.map(({ text, by }) => (
     <Section title="The other version" aside={`by ${by}; it does not run`}>
-        <pre>{text}</pre>
+        <Lines text={text} />
         <button onClick={() => onTake(text)}>Go on from this one</button>
     </Section>
 ));
@@ -58,15 +54,15 @@ function Editor({ job, stored, person, onSigned, signing }) {
         <div class="columns">
             <div>
                 <Section title="Job file">
-                    <textarea aria-label="Job file" rows={Math.max(12, draft.text.split("\n").length + 1)} spellcheck={false}
-                        autocapitalize="off" wrap="off" value={draft.text} onInput={({ target }) => change(target.value)} />
+                    <textarea aria-label="Job file" rows={Math.max(12, draft.text.split("\n").length + 4)} spellcheck={false}
+                        autocapitalize="off" value={draft.text} onInput={({ target }) => change(target.value)} />
                 </Section>
                 <Conflicts conflicts={stored.conflicts} onTake={change} />
             </div>
             <div class={check.isCurrent ? "" : "stale"}>
                 <Section title="What it means">
                     {answer?.said && <p class={`note lines ${answer.is_fine ? "warn" : "bad"}`} role="alert">{answer.said.replace(/^(?:katydid: )?stdin:(\d+):\d+:/gm, "line $1:")}</p>}
-                    {answer?.explanation && <pre class="explanation">{answer.explanation.trimEnd()}</pre>}
+                    {answer?.explanation && <Lines class="explanation" text={answer.explanation} />}
                     <Caveat of={check} />
                 </Section>
                 <Section title="What signing changes">
@@ -76,7 +72,7 @@ function Editor({ job, stored, person, onSigned, signing }) {
                             <button onClick={() => change(draft.text, stored.version)}>Compare with theirs</button>
                         </p>
                     )}
-                    {answer?.diff && <Difference text={answer.diff} />}
+                    {answer?.diff && <Lines class="difference" text={answer.diff} toneOf={toneOfLine} />}
                     {answer?.is_fine && !answer.diff && <p class="quiet">{settles ? "This version stays, and the conflict is settled." : "Nothing."}</p>}
                     <div class="tools">
                         {person.canSign && (

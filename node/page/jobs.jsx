@@ -25,7 +25,7 @@ const columnsOf = (running) => [
     ["Where", (job) => job.where, "wide"],
     ["Last", (job) => <JobState job={job} running={running} />, "last"],
     ["Outcomes", (job) => <JobStrip job={job.job} lastDueMs={job.last_due_ms} />, "outcomes"],
-    ["Next", (job) => (job.paused ? <span class="state warn">paused</span> : <Relative atMs={job.next_ms} />), "tight next"],
+    ["Next", (job) => (job.paused ? <span class="state warn">paused</span> : <Relative atMs={job.next_ms} isAhead />), "tight next"],
     ["Owner", (job) => <NodeLink name={job.owner} />, "wide"],
 ];
 
@@ -41,14 +41,16 @@ function List({ query: { search = "", show = "", node = "", after = "" } }) {
     useEffect(() => void scrollTo(0, 0), [after]);
     return (
         <>
-            <h1>Jobs {tally && <small>{isFiltered && `${number(tally.match_count)} of `}{number(tally.job_count)}</small>}</h1>
+            <div class="heading">
+                <h1>Jobs {tally && <small>{isFiltered && `${number(tally.match_count)} of `}{number(tally.job_count)}</small>}</h1>
+                {person?.canSign && <a class="button" href={linkTo("edit")}>New job</a>}
+            </div>
             <div class="tools">
                 <Search label="Search jobs" value={search} onChange={(text) => replace(link({ search: text }))} />
                 {FILTERS.map(([name, title]) => (
                     <button aria-pressed={show === name} onClick={() => go(link({ show: name }))}>{title}</button>
                 ))}
                 {node && <button aria-pressed onClick={() => go(link({ node: "" }))}>Owned by {node} ✕</button>}
-                {person?.canSign && <a class="button last-tool" href={linkTo("edit")}>New job</a>}
             </div>
             <Table rows={jobs} keyOf={({ job }) => job} columns={columnsOf(running)} />
             {tally && !jobs.length && (tally.job_count ? <p class="quiet">None of {count(tally.job_count, "job")} matches.</p> : <NoJobs />)}

@@ -20,15 +20,15 @@ import { Settle } from "./settle.jsx";
 import { Timeline } from "./timeline.jsx";
 import { shortJob, time } from "./words.js";
 
-// Those with a title are in the bar, in this order.
+// Those with a title are in the bar, in this order; the others are `below` one of them.
 const VIEWS = {
     now: { title: "Now", View: Now },
     timeline: { title: "Timeline", View: Timeline },
     jobs: { title: "Jobs", View: Jobs },
     nodes: { title: "Nodes", View: Nodes },
     settle: { title: "To settle", View: Settle },
-    run: { View: Run },
-    edit: { View: Edit },
+    run: { below: "timeline", View: Run },
+    edit: { below: "jobs", View: Edit },
 };
 
 const Nowhere = () => <><h1>There is no such page</h1><p><a href="#/">See what is going on now</a></p></>;
@@ -55,14 +55,14 @@ function TokenForm({ wasRefused }) {
 function Bar({ view, node, lostMs }) {
     return (
         <header class="bar">
-            <strong>{node?.fleet_name ?? "katydid"}</strong>
+            <strong><img src="icon.svg" alt="" />{node?.fleet_name ?? "katydid"}</strong>
             <nav>
                 {Object.entries(VIEWS).filter(([, { title }]) => title).map(([name, { title }]) => (
                     <a href={linkTo(name)} aria-current={name === view ? "page" : undefined}>{title}</a>
                 ))}
             </nav>
             <span class="quiet seen">
-                {node && `as ${node.node_name} sees it `}
+                {node && <span>as {node.node_name} sees it </span>}
                 {lostMs ? <State word="not connected" tone="bad" /> : node && <State word="live" tone="good" />}
             </span>
         </header>
@@ -80,7 +80,7 @@ const changesStatus = (name, data) => (name === "run" ? data.status !== "open" :
 function Shell({ route }) {
     const status = useAsk("/v1/status", {}, { on: changesStatus, everyMs: 5000 });
     const [node] = partsOf(status.answer, "status");
-    const { title = route.view, View = Nowhere } = Object.hasOwn(VIEWS, route.view) ? VIEWS[route.view] : {};
+    const { title = route.view, below = route.view, View = Nowhere } = Object.hasOwn(VIEWS, route.view) ? VIEWS[route.view] : {};
     const lostMs = useLostMs(), main = useRef(), place = `${route.view}/${route.subject}`;
     useLayoutEffect(connect, []);
     useLayoutEffect(() => node && setNode(node), [node]);
@@ -94,7 +94,7 @@ function Shell({ route }) {
     }, [place]);
     return (
         <>
-            <Bar view={route.view} node={node} lostMs={lostMs} />
+            <Bar view={below} node={node} lostMs={lostMs} />
             <main ref={main} tabIndex={-1}>
                 {lostMs > 0 && (
                     <p class="note bad" role="alert">

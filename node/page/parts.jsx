@@ -1,30 +1,46 @@
 // parts.jsx - the small things that all views are made of. Text from the fleet is only ever text, never markup.
 import { useNow } from "./live.js";
 import { linkTo } from "./route.js";
-import { SIGNS, relative, shortJob, some, time, toneOf } from "./words.js";
+import { SIGNS, relative, shortJob, time, toneOf } from "./words.js";
 
 // An outcome or a state: sign, word and colour.
 export const State = ({ word, tone = toneOf(word) }) => (
     <span class={`state ${tone}`}><i aria-hidden="true">{SIGNS[tone]}</i>{word}</span>
 );
 
-export const JobLink = ({ job }) => <a href={linkTo("jobs", shortJob(job))}>{shortJob(job)}</a>;
-export const NodeLink = ({ name }) => (name ? <a href={linkTo("nodes", name)}>{name}</a> : null);
+// A table squeezes whatever may be broken, so only long names may.
+const Name = ({ view, name }) => <a class={name.length <= 14 ? "tight" : undefined} href={linkTo(view, name)}>{name}</a>;
+export const JobLink = ({ job }) => <Name view="jobs" name={shortJob(job)} />;
+export const NodeLink = ({ name }) => (name ? <Name view="nodes" name={name} /> : null);
 
-export function Relative({ atMs }) {
-    const now = useNow();
-    return atMs ? <time title={time(atMs, now)}>{relative(atMs, now)}</time> : null;
+// What `isAhead` is "now" for the moments until the next answer comes; after that it is overdue.
+export function Relative({ atMs, isAhead }) {
+    const now = useNow(), isNow = isAhead && atMs < now && atMs > now - 10000;
+    return atMs ? <time title={time(atMs, now)}>{relative(isNow ? now : atMs, now)}</time> : null;
 }
 
 // A sentence of the node, which has commands in `backticks`.
 export const Sentence = ({ text }) => text.split("`").map((piece, i) => (i % 2 ? <code>{piece}</code> : piece));
 
+// Text whose indentation means something: a line that is too long goes on below its own beginning.
+export const Lines = ({ text, toneOf: toneOfLine, ...rest }) => (
+    <pre {...rest}>
+        {text.trimEnd().split("\n").map((line) => (
+            <div class={toneOfLine?.(line)} style={{ "--hang": `${/^ *[-+]? */.exec(line)[0].length + 2}ch` }}>{line || " "}</div>
+        ))}
+    </pre>
+);
+
+// A node names only so many, so they are not counted.
+export const Silent = ({ names }) => names.length > 0 && (
+    <p class="quiet"><State word="In part:" tone="warn" /> no answer from {names.slice(0, 3).join(", ")}{names.length > 3 && " and more"}.</p>
+);
+
 // What there is to say about how a question went (useAsk): not yet, not at all, or in part.
 export function Caveat({ of: { answer, error } }) {
     if (error && (error.status || !answer)) return <p class="note bad" role="alert"><Sentence text={error.message} /></p>;
     if (!answer) return <p class="quiet waiting">asking…</p>;
-    const silent = answer.end?.unreachable ?? [];
-    return silent.length ? <p class="quiet"><State word="In part:" tone="warn" /> no answer from {some(silent, 5)}.</p> : null;
+    return <Silent names={answer.end?.unreachable ?? []} />;
 }
 
 export const Section = ({ title, aside, children, ...rest }) => (

@@ -280,7 +280,7 @@ function drawNotes(pen, frame) {
         let freeX = 0;
         for (const { x, endX = Infinity, band, jobs } of all.sort((a, b) => a.x - b.x)) {
             if (jobs) pen.sign("takeover", x, y);
-            const from = Math.max(x + 9, freeX), end = Math.min(signs.find((sign) => sign.x > x)?.x ?? frame.width, endX);
+            const from = Math.max(x + 9, freeX), end = Math.min(signs.find((sign) => sign.x > x)?.x ?? frame.xOf(frame.toMs), endX);
             const choices = band ? [bandWords(band, self), band.kind === "cut" ? "cut off" : band.kind]
                 : [`took over ${jobs.size > 1 ? count(jobs.size, "job") : shortJob([...jobs][0])}`, "took over"];
             const options = { room: end - from - 8, isWhole: true, colour: jobs && pen.look.link };

@@ -151,7 +151,7 @@ class OneFleet(Page):
         for place, selector in (("#/now", ".findings"), ("#/jobs/evil", "tr")):
             tab.go(place)
             tab.wait(selector, re.escape(HOSTILE[:30]))
-            self.assertEqual(tab.call("texts", "body img, body script"), [])
+            self.assertEqual(tab.call("texts", "main img, body script"), [])
         tab.go("#/jobs/loud")
         tab.page("click", "td.when a")
         tab.wait("main", re.escape(HOSTILE))
