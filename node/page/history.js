@@ -4,6 +4,7 @@
 // loaded. One that may have changed is asked for again and replaced whole, so nothing is ever merged.
 import { ask, partsOf } from "./api.js";
 import { getGapMs, listen, nowMs } from "./live.js";
+import { askRetries } from "./retries.js";
 import { outcomeOf, toneOf } from "./words.js";
 
 // What a run puts on the canvas. Of the first five the highest is seen where several meet.
@@ -12,7 +13,7 @@ export const TONE_BITS = 31;
 export const ROW_COUNT_MAX = 250000;
 
 const MARKS = { quiet: QUIET, good: GOOD, busy: BUSY, warn: WARN, bad: BAD };
-const FIELDS = "job,run,due_ms,last_due_ms,count,attempt,node,status,reason,started_ms,ended_ms,jitter_ms,part_count,part_text,duplicate_count";
+const FIELDS = "job,run,due_ms,last_due_ms,count,attempt,node,status,reason,started_ms,ended_ms,jitter_ms,part_count,part_text,duplicate_count,cause";
 const PAGE_LIMIT = 200;
 const YOUNG_MS = 30000; // so long after a due time records about it are still to be expected, also without an event
 const AGAIN_MS = { told: 500, young: 3000, open: 20000, partial: 300000 };
@@ -33,7 +34,7 @@ async function askPage(question, signal) {
         for (const row of partsOf(doubles, "run")) if (!known.has(row.run)) rows.push({ ...row, duplicate_count: 1, isSecond: true });
         until_ms = doubles.end.next_ms;
     }
-    return { rows, end: answer.end };
+    return { rows: [...rows, ...(await askRetries(rows, signal))], end: answer.end };
 }
 
 export class History {
@@ -64,7 +65,7 @@ export class History {
         rows.forEach((row, i) => {
             const isOpen = row.status === "open", hasRun = !didNotRun(row);
             start[i] = hasRun ? row.started_ms || (isOpen ? Infinity : row.ended_ms || row.due_ms) : row.due_ms;
-            due[i] = Math.min(row.due_ms + row.jitter_ms, start[i]);
+            due[i] = row.isRetry ? start[i] : Math.min(row.due_ms + row.jitter_ms, start[i]);
             end[i] = isOpen ? Infinity : Math.max(start[i], hasRun ? row.ended_ms : row.last_due_ms);
             place[i] = this.#placeOf(row);
             mark[i] = MARKS[toneOf(outcomeOf(row))] | (row.duplicate_count ? DOUBLE : 0);
@@ -152,7 +153,8 @@ export class History {
         const now = nowMs(), isOurs = name === "run" && (!this.job || data.job === this.job);
         for (const block of this.blocks) {
             const isHit = isOurs && data.due_ms <= (block === this.blocks[0] ? Infinity : block.untilMs) && Math.max(data.due_ms, data.last_due_ms) >= block.sinceMs;
-            if (isHit || (name === "open" && block.askedMs < now - YOUNG_MS) || (name === "member" && block.silent)) block.toldMs = now;
+            const isRetry = isOurs && data.attempt > 1 && data.cause && block.rows.some((row) => row.cause === data.cause);
+            if (isHit || isRetry || (name === "open" && block.askedMs < now - YOUNG_MS) || (name === "member" && block.silent)) block.toldMs = now;
         }
     }
 

@@ -2,13 +2,14 @@
 import { useState } from "preact/hooks";
 import { partsOf } from "./api.js";
 import { kinds, nowMs, useAsk } from "./live.js";
-import { Caveat, Facts, NodeLink, Relative, Section, Sentence, State } from "./parts.jsx";
+import { Caveat, Facts, Lines, NodeLink, Relative, Section, Sentence, State } from "./parts.jsx";
 import { Outcome, ReadOnly, usePerson, useSigning } from "./person.jsx";
+import { TURN_COUNT } from "./retries.js";
 import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, Strip, runsOf } from "./rows.jsx";
 import { shortJob, time, wholeJob } from "./words.js";
 
-const RUN_COUNT = 25, TURN_COUNT = 256; // of each node; what runs comes first
+const RUN_COUNT = 25;
 const FIELDS = "job,version,when,where,owner,keepers,paused,next_times,last_due_ms,last_status,problem,needs_person,conflict_count";
 
 // The jobs that run on any node; of one job, or of all. A job's own `running` is about the node that was asked.
@@ -68,7 +69,7 @@ function Definition({ job }) {
     const asked = useAsk("/person/job", { job: job.job }, { on: (name, data) => name === "job" && data.job === job.job, everyMs: 60000 });
     return (
         <Section title="Definition" aside={asked.answer && `version ${job.version}, signed by ${asked.answer.by}`}>
-            {asked.answer && <pre>{asked.answer.text}</pre>}
+            {asked.answer && <Lines text={asked.answer.text} />}
             <Caveat of={asked} />
         </Section>
     );
@@ -92,22 +93,19 @@ export function Job({ name }) {
             {job?.conflict_count > 0 && (
                 <p class="note warn">It was changed in two places at once. <a href={linkTo("edit", shortJob(whole))}>Settle it</a></p>
             )}
-            <div class="columns">
+            <div class="columns around">
                 {job && (
-                    <div>
-                        <Section title="Schedule">
-                            <Facts facts={[
-                                ["When", job.when],
-                                ["Where", job.where],
-                                ["Last", <JobState job={job} running={running} />],
-                                [job.paused ? "Next, if resumed" : "Next", nextTimes(job)],
-                                ["Owner", job.owner ? <NodeLink name={job.owner} /> : "nobody"],
-                                ["Records at", job.keepers.join(", ")],
-                                ["If this dies", job.owner && <Heir job={job} />],
-                            ]} />
-                        </Section>
-                        {person?.isServed && <Definition job={job} />}
-                    </div>
+                    <Section title="Schedule">
+                        <Facts facts={[
+                            ["When", job.when],
+                            ["Where", job.where],
+                            ["Last", <JobState job={job} running={running} />],
+                            [job.paused ? "Next, if resumed" : "Next", nextTimes(job)],
+                            ["Owner", job.owner ? <NodeLink name={job.owner} /> : "nobody"],
+                            ["Records at", job.keepers.join(", ")],
+                            ["If this dies", job.owner && <Heir job={job} />],
+                        ]} />
+                    </Section>
                 )}
                 {(job || runs.length > 0) && (
                     <Section title="Runs" aside={<Strip runs={runs} />}>
@@ -116,6 +114,7 @@ export function Job({ name }) {
                         <Caveat of={history} />
                     </Section>
                 )}
+                {job && person?.isServed && <Definition job={job} />}
             </div>
         </>
     );

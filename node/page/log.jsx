@@ -78,13 +78,13 @@ function useLog(run, outcome) {
 }
 
 // It stays at its end, unless the reader has scrolled up.
-export function Log({ run, outcome }) {
+export function Log({ run, outcome, title, sizeBytes }) {
     const { tail, end, error } = useLog(run, outcome), own = useRef(), isAtEnd = useRef(true);
     const note = error?.message || end?.text || (end && !tail.pieces.length && "It wrote nothing.");
     const onScroll = ({ target }) => (isAtEnd.current = target.scrollHeight - target.scrollTop - target.clientHeight < 20);
     useLayoutEffect(() => void (own.current && isAtEnd.current && (own.current.scrollTop = own.current.scrollHeight)));
     return (
-        <Section title="Log" aside={[tail?.byteCount && size(tail.byteCount), !end && outcome === "running" && "live"].filter(Boolean).join(", ")}>
+        <Section title={title} aside={[tail?.byteCount && size(tail.byteCount), !end && outcome === "running" && "live"].filter(Boolean).join(", ")}>
             {tail?.isCut && <p class="quiet">Only its end is shown; <code>katydid logs {run.slice(0, 8)}</code> has all.</p>}
             {tail?.pieces.length > 0 && (
                 <pre class="log" ref={own} tabIndex={0} onScroll={onScroll}>
@@ -93,7 +93,7 @@ export function Log({ run, outcome }) {
             )}
             {note && <p class="quiet"><Sentence text={note} /></p>}
             {!tail && (outcome === "running" ? <p class="quiet">Nothing so far.</p> : <p class="quiet waiting">asking…</p>)}
-            {end?.unreachable.length > 0 && <p class="quiet">There may be more on {some(end.unreachable)}.</p>}
+            {end?.unreachable.length > 0 && tail.byteCount < sizeBytes && <p class="quiet">There may be more on {some(end.unreachable)}.</p>}
         </Section>
     );
 }

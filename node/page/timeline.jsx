@@ -7,7 +7,7 @@ import { partsOf } from "./api.js";
 import { askStory, happeningsOf } from "./happenings.js";
 import { BAD, DOUBLE, History, ROW_COUNT_MAX, WARN } from "./history.js";
 import { kinds, nowMs, useAsk, useLoad, useNow } from "./live.js";
-import { Sentence, State } from "./parts.jsx";
+import { Sentence, Silent, State } from "./parts.jsx";
 import { LEGEND, bandWords, drawLegend } from "./plot.js";
 import { go, linkTo, linkToRun, replace } from "./route.js";
 import { Stage } from "./stage.js";
@@ -42,7 +42,7 @@ function RunWords({ row }) {
     const now = nowMs(), lateMs = row.started_ms - row.due_ms - row.jitter_ms;
     const details = row.count > 1 ? [`${count(row.count, "due time")} from ${time(row.due_ms, now)} to ${time(row.last_due_ms, now)}`] : [
         `due ${time(row.due_ms, now)}`,
-        row.started_ms && lateMs > 0 && `${duration(lateMs)} late`,
+        row.isRetry ? "tried again" : row.started_ms && lateMs > 0 && `${duration(lateMs)} late`,
         row.started_ms && `${row.ended_ms ? "took" : "runs for"} ${duration(Math.max(0, (row.ended_ms || now) - row.started_ms))}`,
         row.attempt > 1 && `attempt ${row.attempt}`,
         row.duplicate_count && "ran more than once",
@@ -109,14 +109,15 @@ function Account({ history, happenings, window, only }) {
     const note = blocks.find((block) => block.note)?.note;
     const takeovers = happenings.takeovers.filter(({ node, at_ms }) => at_ms >= fromMs && at_ms <= toMs && (!only || node === only));
     const bands = (kind) => [...new Set(happenings.bands.filter((band) => band.kind === kind && band.fromMs <= toMs && band.toMs >= fromMs).map((band) => band.node))];
+    const named = (nodes) => (nodes.length > 3 ? count(nodes.length, "node") : nodes.join(", "));
     const facts = [
         sum.runs || isLoading ? count(sum.runs, "run") : "no runs",
         sum.bad && `${number(sum.bad)} ended badly`,
         sum.doubles && `${number(sum.doubles)} ran twice`,
         sum.missed && `${number(sum.missed)} missed or blocked`,
         takeovers.length && count(takeovers.length, "take-over"),
-        bands("away").length && `${some(bands("away"))} away`,
-        bands("cut").length && `${some(bands("cut"))} cut off`,
+        bands("away").length && `${named(bands("away"))} away`,
+        bands("cut").length && `${named(bands("cut"))} cut off`,
     ];
     return (
         <div class="account">
@@ -125,11 +126,11 @@ function Account({ history, happenings, window, only }) {
                 {facts.filter(Boolean).map((fact, i) => <>{i > 0 && " · "}<span class="fact">{fact}</span></>)}{isLoading && <span class="quiet waiting"> · loading…</span>}
             </p>
             {history.error?.status > 0 && <p class="note bad" role="alert"><Sentence text={history.error.message} /></p>}
-            {silent.length > 0 && <p class="quiet"><State word="In part:" tone="warn" /> no answer from {some(silent, 5)}.</p>}
+            <Silent names={silent} />
             {note && <p class="note warn">In part: {note}.</p>}
             {history.isFull && <p class="note warn">Only {number(ROW_COUNT_MAX)} runs are loaded at once. Zoom in, or name a job.</p>}
             {happenings.cutMs > 0 && happenings.cutMs < toMs && (
-                <p class="note warn">Take-overs and absences after {time(happenings.cutMs, now)} are too many to load. Zoom in, or name a job.</p>
+                <p class="note warn">The nodes have noted too much to load: take-overs and cuts after {time(happenings.cutMs, now)} are not drawn. Look at a later time, or name a job.</p>
             )}
         </div>
     );
