@@ -3,8 +3,11 @@ import { partsOf } from "./api.js";
 import { useAsk } from "./live.js";
 import { NodeLink, Relative, Sentence } from "./parts.jsx";
 import { linkTo, linkToRun } from "./route.js";
-import { isWrong, shortJob, wholeJob } from "./words.js";
+import { count, isWrong, number, shortJob, some, wholeJob } from "./words.js";
 
+const AWAY_COUNT_MAX = 3, JOB_COUNT = 5;
+
+const isOfJob = ({ matter }) => matter === "job" || matter === "channel";
 export const endOf = (job) => (name, run) => name === "run" && run.job === job && run.status !== "open";
 
 // How the job went last, if that was badly.
@@ -20,24 +23,49 @@ function LastFailure({ job }) {
     );
 }
 
-function linkOf({ matter, subject }) {
-    if (matter === "more") return linkTo("jobs", "", { show: "failed" });
-    if (matter === "job" || matter === "channel") return linkTo("jobs", shortJob(subject));
+// As the status would say it, of a job that /v1/jobs?failed=true lists.
+export function findingOf({ job, last_status, problem }) {
+    const [, channel] = /^notify\/(.*)/.exec(job) ?? [], name = shortJob(job), what = problem || last_status;
+    if (channel) return { matter: "channel", subject: job, text: `channel ${channel} cannot send: ${what}; \`katydid notify test ${channel}\`` };
+    return { matter: "job", subject: job, text: `job ${name}: ${what}${what.includes("`") ? "" : `; \`katydid why ${name}\``}` };
+}
+
+// The status has room for 15, and jobs come last. So that a hall without power hides no job, many nodes that are away
+// make one line, and where the list is cut off the jobs are asked for.
+export function useFindings(findings, members) {
+    const rest = findings.find(({ matter }) => matter === "more");
+    const parameters = { failed: true, limit: JOB_COUNT, fields: "job,last_status,problem,match_count" };
+    const { answer } = useAsk(rest && "/v1/jobs", parameters, { on: (name, run) => name === "run" && isWrong(run.status), everyMs: 5000 });
+    const away = members.filter(({ state }) => state === "dead").map(({ name }) => name), areMany = away.length > AWAY_COUNT_MAX;
+    const jobs = partsOf(answer, "job"), moreCount = (partsOf(answer, "tally")[0]?.match_count ?? 0) - jobs.length;
+    const isToldElse = (finding) => finding === rest || (rest && isOfJob(finding)) || (areMany && finding.matter === "node" && away.includes(finding.subject));
+    return [
+        areMany && { link: linkTo("nodes", "", { search: "dead" }), text: `${number(away.length)} nodes have not answered: ${some(away)}` },
+        ...findings.filter((finding) => !isToldElse(finding)),
+        rest && !areMany && !findings.some(isOfJob) && { link: linkTo("nodes"), text: rest.text },
+        ...jobs.map(findingOf),
+        moreCount > 0 && { link: linkTo("jobs", "", { show: "failed" }), text: `and ${count(moreCount, "more job")}` },
+    ].filter(Boolean);
+}
+
+function linkOf({ matter, subject, link }) {
+    if (link) return link;
+    if (isOfJob({ matter })) return linkTo("jobs", shortJob(subject));
     return subject && matter !== "operator" ? linkTo("nodes", subject) : "";
 }
 
 // The words at its beginning that name the subject are the link.
 function Finding({ finding }) {
-    const { matter, subject, text } = finding, link = linkOf(finding);
-    const [start = ""] = (link && /^(?:(?:job|node|channel) [^ :]+|and \d+ more)/.exec(text)) || [];
+    const { subject, text } = finding, link = linkOf(finding);
+    const [start = ""] = (link && /^(?:(?:job|node|channel) [^ :]+|and [\d,]+ more.*|[\d,]+ nodes)/.exec(text)) || [];
     return (
         <li class="note bad">
             {start && <a href={link}>{start}</a>}<Sentence text={text.slice(start.length)} />
-            {(matter === "job" || matter === "channel") && subject && <LastFailure job={wholeJob(subject)} />}
+            {isOfJob(finding) && subject && <LastFailure job={wholeJob(subject)} />}
         </li>
     );
 }
 
 export const Findings = ({ findings }) => findings.length > 0 && (
-    <ul class="findings">{findings.map((finding, i) => <Finding key={finding.subject || i} finding={finding} />)}</ul>
+    <ul class="findings">{findings.map((finding, i) => <Finding key={isOfJob(finding) ? finding.subject : i} finding={finding} />)}</ul>
 );

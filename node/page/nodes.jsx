@@ -21,9 +21,11 @@ export function troubleOf(member) {
 }
 
 export const isUnwell = (member) => troubleOf(member) !== "";
-const rankOf = (member) => (member.state === "left" ? 2 : isUnwell(member) ? 0 : 1);
+// Those that are here and unwell come before those that are away, which may be hundreds.
+const rankOf = (member) => (member.state === "left" ? 3 : !isUnwell(member) ? 2 : member.state === "alive" ? 0 : 1);
 const NAMES = new Intl.Collator("en", { numeric: true });
-export const inOrder = (members) => members.sort((a, b) => rankOf(a) - rankOf(b) || NAMES.compare(a.name, b.name));
+export const byName = (a, b) => NAMES.compare(a.name, b.name);
+export const inOrder = (members) => members.sort((a, b) => rankOf(a) - rankOf(b) || byName(a, b));
 
 const labelsOf = ({ labels }) => labels.map(({ key, value }) => `${key}=${value}`).join(", ");
 
@@ -32,7 +34,7 @@ function clockOf({ state, clock_known, clock_offset_ms: offsetMs, clock_trusted 
     return state === "alive" && [offset, !clock_trusted && "not trusted"].filter(Boolean).join(", ");
 }
 
-const diskOf = ({ meter }) => meter && <>{size(meter.storage_bytes)}<span class="quiet">, {size(meter.disk_free_bytes)} free</span></>;
+const diskOf = ({ meter }) => meter && <>{size(meter.storage_bytes)} used<span class="quiet">, {size(meter.disk_free_bytes)} free</span></>;
 
 const loadOf = (counts) =>
     counts && (["running", "frozen", "waiting"].filter((name) => counts[name]).map((name) => `${number(counts[name])} ${name}`).join(", ") || "idle");
@@ -44,17 +46,17 @@ function useMembers(on) {
     const fields = "node,answered,jobs_owned,running,waiting,storage,storage_bytes,disk_free_bytes";
     const members = useAsk("/v1/members", {}, { on: kinds("member"), everyMs: 5000 });
     const meters = useAsk("/v1/metrics", { without_jobs: true, fields }, { on, everyMs: 5000 });
-    const byName = new Map(partsOf(meters.answer, "meter").filter(({ answered }) => answered).map((meter) => [meter.node, meter]));
-    const all = partsOf(members.answer, "member").map((member) => ({ ...member, meter: member.state === "left" ? undefined : byName.get(member.name) }));
+    const meterOf = new Map(partsOf(meters.answer, "meter").filter(({ answered }) => answered).map((meter) => [meter.node, meter]));
+    const all = partsOf(members.answer, "member").map((member) => ({ ...member, meter: member.state === "left" ? undefined : meterOf.get(member.name) }));
     return { all: inOrder(all), members, meters };
 }
 
 const COLUMNS = [
     ["Node", ({ name, self }) => <><NodeLink name={name} /> {self && <span class="quiet tight">this one</span>}</>, "name"],
-    ["State", (member) => <MemberState member={member} />],
+    ["State", (member) => <MemberState member={member} />, "stacked"],
     ["Queue", ({ meter }) => loadOf(meter), "load"],
     ["Owns", ({ name, meter }) => meter && <a href={linkTo("jobs", "", { node: name })}>{number(meter.jobs_owned)}</a>, "amount"],
-    ["Clock", clockOf, "amount wide"],
+    ["Clock off by", clockOf, "amount wide"],
     ["Disk", diskOf, "amount wide"],
     ["Version", ({ version }) => version, "tight wide apart"],
     ["Labels", labelsOf, "wide"],
@@ -70,6 +72,7 @@ function List({ search = "" }) {
                 <Search label="Search names, labels, states" value={search} onChange={(text) => replace(linkTo("nodes", "", { search: text }))} />
             </div>
             <Table rows={shown} keyOf={({ node }) => node} columns={COLUMNS} />
+            {all.length > 0 && !shown.length && <p class="quiet">None of {count(all.length, "node")} matches.</p>}
             {all.length === 1 && <p class="quiet"><code>katydid invite | ssh root@other katydid join - --service</code> adds a machine.</p>}
             <Caveat of={members.answer ? meters : members} />
         </>
@@ -126,17 +129,18 @@ function Node({ name, status }) {
                         <Facts facts={[
                             ["Address", member.address],
                             ["Labels", labelsOf(member)],
-                            ["Clock", clockOf(member)],
+                            ["Clock off by", clockOf(member)],
                             ["Disk", diskOf(member)],
                             ["Version", member.version],
                             ["Confined", member.confined],
                             ["Room", queue && roomOf(queue)],
-                            ["Id", member.node],
+                            ["Id", <code title={member.node}>{member.node.slice(0, 8)}</code>],
                         ]} />
                     </Section>
                     {isAlive && (
                         <Section title="Queue" aside={queue && `${loadOf(queue)}; order: ${queue.discipline}`}>
                             <TurnTable turns={partsOf(queues.answer, "turn")} />
+                            {queue && !queue.running && !queue.frozen && !queue.waiting && <p class="quiet">Nothing runs or waits.</p>}
                             <Caveat of={queues} />
                         </Section>
                     )}

@@ -1,46 +1,62 @@
 // now.jsx - the first view: what needs a person, then the nodes, what runs, what is next, what has ended.
+import { useLayoutEffect, useState } from "preact/hooks";
 import { ask, partsOf } from "./api.js";
-import { Findings } from "./findings.jsx";
-import { kinds, nowMs, useAsk, useLoad } from "./live.js";
-import { inOrder, isUnwell, troubleOf } from "./nodes.jsx";
+import { Findings, useFindings } from "./findings.jsx";
+import { kinds, listen, nowMs, useAsk, useLoad } from "./live.js";
+import { byName, inOrder, isUnwell, troubleOf } from "./nodes.jsx";
 import { Caveat, JobLink, NodeLink, Relative, Section, State, Table } from "./parts.jsx";
 import { linkTo } from "./route.js";
-import { RUN_FIELDS, RunTable, TurnTable, runsOf } from "./rows.jsx";
+import { RUN_FIELDS, RunTable, TurnTable, endMsOf, timeOf } from "./rows.jsx";
 import { SIGNS, clock, count, number, toneOf } from "./words.js";
 
 const ROW_COUNT = 8, NODE_COUNT = 24, HOUR_MS = 3600000;
+const MEMBER_FIELDS = "node,name,state,isolated,takes_work,clock_trusted,silent_ms,copy_address";
 
-function Head({ node }) {
-    const away = node.members_dead, all = node.members_alive + node.members_suspect + away;
+// They stop nothing, so the status has no word of them.
+function Conflicts() {
+    const { answer } = useAsk("/v1/jobs", { conflicts: true, local: true, limit: 1, fields: "match_count" }, { on: kinds("job"), everyMs: 60000 });
+    const total = partsOf(answer, "tally")[0]?.match_count;
+    return total > 0 && <p class="note warn"><a href={linkTo("settle")}>{count(total, "job was", "jobs were")} changed in two places</a> at once; one version runs</p>;
+}
+
+function Head({ node, members }) {
+    const away = node.members_dead, unheard = members.filter(({ state }) => state === "unheard").length;
+    const all = node.members_alive + node.members_suspect + away + unheard;
     return (
         <>
             <h1>{node.findings.length ? <State word="This needs you" tone="bad" /> : <State word="All is well" tone="good" />}</h1>
             <p class="quiet summary">
-                {count(all, "machine")}{away > 0 && `, ${away} away`}{node.drained && ", this one drained"};{" "}
+                {count(all, "machine")}{away > 0 && `, ${number(away)} away`}{unheard > 0 && `, ${number(unheard)} never heard`}
+                {node.drained && ", this one drained"};{" "}
                 {count(node.jobs, "job")}{node.jobs_paused > 0 && `, ${number(node.jobs_paused)} paused`}
             </p>
-            <Findings findings={node.findings} />
+            <Findings findings={useFindings(node.findings, members)} />
+            <Conflicts />
         </>
     );
 }
 
-function Nodes() {
-    const fields = "node,name,state,self,isolated,takes_work,clock_trusted,silent_ms,copy_address";
-    const asked = useAsk("/v1/members", { fields }, { on: kinds("member") });
-    const members = inOrder(partsOf(asked.answer, "member")).filter(({ state }) => state !== "left");
+const toneOfNode = (member) => (member.state === "alive" && isUnwell(member) ? "warn" : toneOf(member.state));
+
+// Of a large fleet each node is a cell, by name, and only those in trouble are named.
+function Nodes({ members, asked }) {
+    const isLarge = members.length > NODE_COUNT, named = isLarge ? members.filter(isUnwell).slice(0, ROW_COUNT) : members;
+    const cell = (member) => (
+        <a key={member.node} class={toneOfNode(member)} href={linkTo("nodes", member.name)} title={`${member.name} ${troubleOf(member)}`} tabIndex={-1}>
+            {SIGNS[toneOfNode(member)]}
+        </a>
+    );
     return (
-        <Section title="Nodes" aside={members.length > NODE_COUNT && <a href={linkTo("nodes")}>all {members.length}</a>}>
+        <Section title="Nodes" aside={isLarge && <>{number(members.filter((member) => !isUnwell(member)).length)} are well · <a href={linkTo("nodes")}>all {number(members.length)}</a></>}>
             <Caveat of={asked} />
+            {isLarge && <div class="strip cells" aria-hidden="true">{[...members].sort(byName).map(cell)}</div>}
             <ul class="chips">
-                {members.slice(0, NODE_COUNT).map((member) => {
-                    const tone = member.state === "alive" && isUnwell(member) ? "warn" : toneOf(member.state);
-                    return (
-                        <li key={member.node}>
-                            <span class={`state ${tone}`}><i role="img" aria-label={member.state}>{SIGNS[tone]}</i></span>
-                            <NodeLink name={member.name} /> <span class="quiet">{troubleOf(member)}</span>
-                        </li>
-                    );
-                })}
+                {named.map((member) => (
+                    <li key={member.node}>
+                        <span class={`state ${toneOfNode(member)}`}><i role="img" aria-label={member.state}>{SIGNS[toneOfNode(member)]}</i></span>
+                        <NodeLink name={member.name} /> <span class="quiet">{troubleOf(member)}</span>
+                    </li>
+                ))}
             </ul>
         </Section>
     );
@@ -68,7 +84,7 @@ function NextHour() {
     return (
         <Section title="The next hour" aside={jobs.length > 0 && count(tally.match_count, "job")}>
             <Table rows={jobs} keyOf={({ job }) => job} columns={[
-                ["Due", (job) => <>{clock(job.next_ms)} <span class="quiet"><Relative atMs={job.next_ms} /></span></>, "tight due"],
+                ["Due", (job) => <>{clock(job.next_ms)} <span class="quiet"><Relative atMs={job.next_ms} isAhead /></span></>, "tight due"],
                 ["Job", ({ job }) => <JobLink job={job} />],
                 ["When", ({ when }) => when, "wide"],
                 ["Owner", ({ owner }) => <NodeLink name={owner} />],
@@ -79,10 +95,18 @@ function NextHour() {
     );
 }
 
+function lastEnded(runs) {
+    const isSame = (a, b) => (a.run || b.run ? a.run === b.run : a.job === b.job && timeOf(a) === timeOf(b));
+    const once = runs.filter((run, i) => runs.findIndex((other) => isSame(run, other)) === i);
+    return once.sort((a, b) => endMsOf(b) - endMsOf(a)).slice(0, ROW_COUNT);
+}
+
+// An end is shown as it is told: to ask all nodes takes time, and their answer lacks a long run that was due long ago.
 function Lately() {
-    const ended = (name, run) => name === "run" && run.status !== "open";
-    const asked = useAsk("/v1/runs", { limit: 5 * ROW_COUNT, fields: RUN_FIELDS }, { on: ended, everyMs: 5000 });
-    const runs = runsOf(asked.answer).filter(({ status }) => status !== "open").slice(0, ROW_COUNT);
+    const [heard, setHeard] = useState([]), hasEnded = (run) => run.status !== "open" && !run.is_part;
+    useLayoutEffect(() => listen((name, run) => name === "run" && hasEnded(run) && setHeard((old) => lastEnded([run, ...old]))), []);
+    const asked = useAsk("/v1/runs", { limit: 5 * ROW_COUNT, fields: RUN_FIELDS }, { on: kinds("member") });
+    const runs = lastEnded([...heard, ...partsOf(asked.answer, "run").filter(hasEnded)]);
     return (
         <Section title="Lately" aside={<a href={linkTo("timeline")}>timeline</a>}>
             <RunTable runs={runs} hasJob />
@@ -99,10 +123,12 @@ export const NoJobs = () => (
 
 export function Now({ status }) {
     const [node] = partsOf(status.answer, "status");
+    const asked = useAsk("/v1/members", { fields: MEMBER_FIELDS }, { on: kinds("member"), everyMs: 5000 });
+    const members = inOrder(partsOf(asked.answer, "member")).filter(({ state }) => state !== "left");
     return (
         <>
-            {node ? <Head node={node} /> : <Caveat of={status} />}
-            <Nodes />
+            {node ? <Head node={node} members={members} /> : <Caveat of={status} />}
+            <Nodes members={members} asked={asked} />
             {node?.jobs === 0 ? <Section title="Jobs"><NoJobs /></Section> : (
                 <div class="columns"><div><Running /><NextHour /></div><Lately /></div>
             )}

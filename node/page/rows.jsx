@@ -22,9 +22,12 @@ const remarkOf = (run) => [
     run.status !== "open" && run.reason,
 ].filter(Boolean).join("; ");
 
+export const endMsOf = (run) => run.ended_ms || timeOf(run);
+
+// The runs of one job go by their due times, those of many by their ends.
 export const RunTable = ({ runs, hasJob }) => (
     <Table rows={runs} keyOf={(run) => `${run.job} ${run.due_ms} ${run.run}`} columns={[
-        ["Due", (run) => <a href={linkToRun(run)}>{time(timeOf(run), nowMs())}</a>, "when"],
+        [hasJob ? "Ended" : "Due", (run) => <a href={linkToRun(run)}>{time((hasJob ? endMsOf : timeOf)(run), nowMs())}</a>, "when"],
         ...(hasJob ? [["Job", (run) => <JobLink job={run.job} />, "name"]] : []),
         ["Outcome", (run) => <><State word={outcomeOf(run)} /> <span class="quiet">{remarkOf(run)}</span></>],
         ["Node", (run) => <NodeLink name={run.node} />, hasJob ? "node wide" : "node"],

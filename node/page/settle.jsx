@@ -1,6 +1,6 @@
 // settle.jsx - what the fleet cannot put right by itself: doubles, conflicts, clones, notices that were not sent.
 import { ask, partsOf } from "./api.js";
-import { Findings } from "./findings.jsx";
+import { Findings, findingOf } from "./findings.jsx";
 import { kinds, nowMs, useAsk, useLoad } from "./live.js";
 import { Caveat, JobLink, NodeLink, Section, Sentence, State, Table } from "./parts.jsx";
 import { linkTo, linkToRun } from "./route.js";
@@ -78,10 +78,10 @@ function Clones({ findings }) {
 function Notices() {
     const parameters = { search: "notify/", failed: true, limit: ROW_COUNT, fields: "job,last_status,problem" };
     const asked = useAsk("/v1/jobs", parameters, { on: (_, data) => data?.job?.startsWith("notify/") });
-    const findings = partsOf(asked.answer, "job").filter(({ job }) => job.startsWith("notify/")).map(({ job, last_status, problem }) => {
-        const name = job.slice("notify/".length);
-        return { matter: "channel", subject: job, text: `channel ${name} cannot send: ${problem || last_status}; \`katydid notify test ${name}\`` };
-    });
+    const findings = partsOf(asked.answer, "job").filter(({ job }) => job.startsWith("notify/")).map(findingOf);
+    const channels = useAsk("/v1/jobs", { search: "notify/", local: true, limit: 1, fields: "match_count" }, { on: kinds("job") });
+    if (partsOf(channels.answer, "tally")[0]?.match_count === 0)
+        return <Section title="Notices not sent"><p>There is no channel, so nobody is told of trouble. <code>katydid help notify</code> says how to add one.</p></Section>;
     return (
         <Matter title="Notices not sent" total={findings.length && count(findings.length, "channel")} asked={asked}
             none="No channel has failed to send." advice="What did not arrive is sent later, when the channel works again.">
