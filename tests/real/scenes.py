@@ -1,9 +1,12 @@
-# scenes.py - a small fleet of real agents as people have one: empty, then healthy, then in trouble.
+# scenes.py - fleets of real agents as people have them: a small one, empty, healthy and in trouble; and a large one.
 import subprocess
+import time
 
 import fleet
 import network
+import served
 
+CUT_S = 4  # at least: the timeline takes a shorter one for nodes that have just started
 JOBS = """katydid: 1
 defaults: {%s}
 jobs:
@@ -35,11 +38,14 @@ class Home:
     def states(self, node):
         return {row["name"]: row["state"] for row in node.ask("members")["items"]}
 
+    def sees_all_at_work(self, node):
+        return [row["state"] == "alive" and row["takes_work"] and row["clock_trusted"] for row in node.ask("members")["items"]] == [True] * 3
+
     def make_healthy(self):
         self.pi, self.shed = (self.fleet.join(name, self.nas, "--label", "role=sensor", start=False) for name in ("pi", "shed"))
         for node in (self.pi, self.shed):
             node.start("--no-beacon")
-        fleet.wait_until(lambda: list(self.states(self.nas).values()) == ["alive"] * 3, 30, "all are there")
+        fleet.wait_each([self.nas, self.pi, self.shed], self.sees_all_at_work, 60, "all take work")
         self.nas.run("apply", "-", stdin=JOBS % ("user: root" if fleet.USER else "", self.fleet.path("offline")))
         for job in ("report", "upload"):
             self.nas.run("run", job, "--wait")
@@ -56,9 +62,10 @@ class Home:
         subprocess.run(["cp", "-a", pi.directory, clone.directory], check=True)
         self.start(nas, "--no-beacon", port=network.PORT + 1)
         pi.start("--no-beacon", port=network.PORT + 2)
+        cut_until = time.monotonic() + CUT_S
         nas.run("set", "report", "--every", "10m")
         pi.run("set", "report", "--every", "20m")
-        fleet.wait_until(lambda: self.dues(nas) & self.dues(pi), 90, "both run the same due time")
+        fleet.wait_until(lambda: time.monotonic() > cut_until and self.dues(nas) & self.dues(pi), 90, "both run the same due time")
         nas.run("rejoin", f"{pi.address}:{network.PORT + 2}")
         fleet.wait_until(lambda: self.states(nas)["pi"] == "alive", 60, "they have met")
         clone.start("--no-beacon", "--seed", f"{nas.address}:{network.PORT + 1}")
@@ -70,3 +77,35 @@ class Home:
     def dues(self, node):
         rows = (node.ask("runs", "check-door", status=None) or {}).get("items", [])
         return {row["due"] for row in rows if row["outcome"] == "ok" and row["node"] == node.name}
+
+
+class Works:
+    """300 nodes and 10,000 jobs. Four agents run, since 300 with work are too much for two cores; 20 ran and died,
+    and the others were never started. Seven jobs have failed."""
+
+    NODE_COUNT, ALIVE_COUNT, DEAD_COUNT, JOB_COUNT = 300, 4, 20, 10_000
+
+    def __init__(self, machines):
+        self.first = first = machines.node("hall-1-press-1")
+        first.init()
+        self.http = served.by_agent(first, "--no-beacon")
+        token = first.run("invite", "--uses", str(self.NODE_COUNT), "--label", "role=press", "--label", "site=north").stdout
+        nodes = [machines.node(f"hall-{n // 50 + 1}-press-{n % 50 + 1}") for n in range(self.NODE_COUNT)]
+        for node in nodes[1:]:
+            node.run("join", "-", "--name", node.name, stdin=token)
+        started = nodes[1:self.ALIVE_COUNT + self.DEAD_COUNT]
+        for node in started:
+            node.start("--no-beacon")
+        self.wait_for(self.ALIVE_COUNT + self.DEAD_COUNT, "alive")
+        for node in started[-self.DEAD_COUNT:]:
+            node.kill()
+        self.wait_for(self.DEAD_COUNT, "dead")
+        user = "user: root, " if fleet.USER else ""
+        first.run("apply", "-", timeout=600, stdin="katydid: 1\njobs:\n" + "".join(
+            f"  read-the-meter-of-line-{n}: {{every: {30 + n % 600}m, {user}shell: 'exit {int(n < 7)}'}}\n" for n in range(self.JOB_COUNT)))
+        fleet.wait_until(lambda: sum(node.status()["owned"] for node in nodes[:self.ALIVE_COUNT]) == self.JOB_COUNT, 300, "all are owned")
+        for n in range(60):
+            first.run("run", f"read-the-meter-of-line-{n}", "--wait", status=None)
+
+    def wait_for(self, count, state):
+        fleet.wait_until(lambda: [row["state"] for row in self.first.ask("members")["items"]].count(state) == count, 120, f"{count} are {state}")

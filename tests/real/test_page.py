@@ -1,5 +1,6 @@
 # test_page.py - the page in a real browser, against real agents: it tells the truth, and signs what it showed.
 import json
+import os
 import re
 import statistics
 import sys
@@ -52,6 +53,7 @@ class OneFleet(Page):
         self.check_now()
         self.check_jobs()
         self.check_nodes()
+        self.check_second_attempt()
         self.check_hostile_text()
         timeline.check_run(self.tab, self.home)
         if FULL:
@@ -83,6 +85,8 @@ class OneFleet(Page):
         tab.page("fill", "[name=token]", http.token)
         tab.call("key", "Enter")
         tab.wait("main", "All is well 1 machine; 0 jobs .*There are no jobs yet")
+        tab.go("#/settle")
+        tab.wait("[aria-label='Notices not sent']", "There is no channel")
         tab.page("goto", http.link)
         fleet.wait_until(lambda: http.token not in tab.page("url"), 30, "the token has left the address")
         tab.page("reload")
@@ -142,6 +146,26 @@ class OneFleet(Page):
         tab.wait("[aria-label='If it dies']", "48 of them no other node may run.*backup ! ?stands still")
         self.assert_fits_a_phone()
 
+    def check_second_attempt(self):
+        """On another node than the one that serves the page; meanwhile its due time counts as failed."""
+        tab, tried, gate = self.tab, self.fleet.path("tried"), self.fleet.path("again")
+        os.mkfifo(gate)
+        self.nas.add("again", "--event", "never", "--node", "pi", "--retry", "1", "--retry-delay", "1s",
+                     "--shell", f"mkdir {tried} 2>&- && exit 1; echo second; cat {gate}")
+        self.nas.run("run", "again")
+        tab.go("#/timeline?span_ms=60000&job=again")
+        tab.page("click", timeline.CANVAS, {"position": timeline.point_at(tab, "busy", "running on pi .*tried again")})
+        tab.wait("main", "running .*tried again .*Log .* second")
+        tab.page("click", ".story a:has-text('run ')")
+        tab.wait("main", "failed .*It is being tried again on pi")
+        tab.go("#/jobs?search=again")
+        tab.wait("tr", "^again .*running")
+        with open(gate, "w", encoding="utf-8"):
+            tab.go("#/now")
+            tab.wait("[aria-label=Running] tr", "again pi")
+        tab.wait("[aria-label=Lately] tr", "again . ?ok pi")
+        self.nas.run("rm", "again")
+
     def check_hostile_text(self):
         tab = self.tab
         self.nas.add("evil", "--every", "30d", "--node", "nas", "--note", HOSTILE, "--directory", f"/{HOSTILE}", "--", "true")
@@ -174,6 +198,7 @@ class OneFleet(Page):
         for line in ("node shed has not answered", "job upload: failed; katydid why upload .* on nas: exit 12",
                      "channel phone cannot send", "node pi lives twice"):
             tab.wait(".findings li", line)
+        tab.wait(".note.warn", "1 job was changed in two places")
         tab.wait("[aria-label=Lately]", "In part: no answer from shed")
         tab.wait(".chips li", "shed away for")
         tab.go("#/jobs?show=failed")
@@ -217,6 +242,7 @@ class OneFleet(Page):
         tab.page("fill", "textarea", text.replace("0 3 1", "30 4 2"))
         tab.wait(".explanation", "04:30")
         tab.wait(".difference div", r"^- cron: .?0 3 1.*\n\+ cron: .?30 4 2")
+        tab.wait(".difference .good", r"\A\+ cron")
         self.assert_fits_a_phone()
         self.nas.run("set", "scrub", "--note", "of a colleague")
         tab.page("click", "text=Compare with theirs")
@@ -251,9 +277,8 @@ class Measured(Page):
         if not FULL:
             self.skipTest("tools/measure page")
         super().setUp()
-        self.node = self.fleet.node("one")
-        self.node.init()
-        self.http = served.by_agent(self.node)
+        works = scenes.Works(self.fleet)
+        self.node, self.http = works.first, works.http
 
     def shown_at(self, condition):
         """A script: the time at which the first frame in which that holds has been drawn."""
@@ -284,20 +309,17 @@ class Measured(Page):
         self.node.run("run", job, "--wait")
         return self.tab.page("evaluate", "shown") - self.http.parts("/v1/runs", "run", job=f"main/{job}")[0]["ended_ms"]
 
-    def test_ten_thousand_jobs(self):
-        user = "user: root, " if fleet.USER else ""
-        for first in range(0, 10000, 2000):
-            self.node.run("apply", "-", stdin="katydid: 1\njobs:\n" + "".join(
-                f"  job{n}: {{every: {30 + n % 600}m, {user}shell: 'true'}}\n" for n in range(first, first + 2000)))
-        fleet.wait_until(lambda: self.node.status()["owned"] == 10000, 120, "all are owned")
+    def test_three_hundred_nodes_and_ten_thousand_jobs(self):
         whole = "document.querySelector('tbody tr') && !document.querySelector('.waiting')"
-        for view in ("now", "jobs", "nodes/one"):
+        for view in ("now", "jobs", "nodes", f"nodes/{self.node}"):
             times, sizes = zip(*(self.first_view(f"#/{view}", whole) for _ in range(7)))
             self.report(f"first view of {view}, median of 7", statistics.median(times), "ms", "<= 1000")
             self.report(f"first view of {view}, slowest", max(times), "ms", "<= 1000")
             self.report(f"first view of {view}, over the wire", max(sizes), "kB", "<= 300")
             self.assertLessEqual(max(sizes), 300)
         self.tab.open(self.http)
+        self.tab.wait(".findings li", r"\A20 nodes have not answered.*\n(job read-the-meter-of-line-\d: failed.*\n){5}and 2 more jobs\Z")
+        self.assert_fits_a_phone()
         delays = [self.event_ms(number) for number in range(11)]
         self.report("from the end of a run to its picture, median of 11", statistics.median(delays), "ms", "<= 100")
         self.report("from the end of a run to its picture, slowest", max(delays), "ms", "<= 100")
