@@ -154,6 +154,8 @@ void codec_json_write(struct codec_json_shape shape, const void *in, struct buff
 
 // ---- schemas ----
 
+#define NAME_PATTERN "[A-Za-z0-9][A-Za-z0-9._-]{0,%d}"
+
 static void describe_words(const ProtobufCEnumDescriptor *words, struct buffer *out)
 {
     buffer_add_text(out, "{\"type\":\"string\",\"enum\":[");
@@ -218,7 +220,12 @@ static void describe_field(struct place place, struct buffer *out)
 
 void codec_json_field_schema(struct codec_json_shape shape, struct buffer *out)
 {
-    describe_field(get_place(shape), out);
+    const struct place place = get_place(shape);
+    if (place.row->rule == CODEC_IS_JOB_TEXT) // as whole_job takes it
+        buffer_add_format(out, "{\"type\":\"string\",\"pattern\":\"^(" NAME_PATTERN "/)?" NAME_PATTERN "$\"}",
+                          LIMIT_NAME_SIZE_MAX - 1, LIMIT_NAME_SIZE_MAX - 1);
+    else
+        describe_field(place, out);
 }
 
 void codec_json_schema(struct codec_json_shape shape, struct buffer *out)

@@ -123,6 +123,10 @@ class Api(story.Story):
             self.assertIn(said, self.http.ask(f"/v1/runs?{query}", status=400)["end"]["text"])
         for start in ("", "a"):  # what repeats the name is cut between two letters
             self.assertIn("no node", self.http.ask("/v1/queue", names=start + 510 * "ä", status=404)["end"]["text"])
+        self.assertIn("name a job or a run", self.http.ask("/v1/logs", status=400)["end"]["text"])
+        pattern = self.http.ask("/openapi.json")["paths"]["/v1/job"]["get"]["parameters"][0]["schema"]["pattern"]
+        for job in ("a", "A.b/c-_", 63 * "a", 64 * "a", "", "-a", "a/b/c"):
+            self.assertEqual(self.http.fetch("/v1/job", job=job).status, 404 if re.match(pattern, job) else 400, job)
         self.assertIn("needs ?job=", self.http.ask("/v1/job", status=400)["end"]["text"])
         for text, status in (("hello\n\n", 400), ("GET /v1/status HTTP/1.1\nHEAD\nHost: localhost\n\n", 400),
                              ("POST /v1/records HTTP/1.1\nHEAD\nTransfer-Encoding: chunked\n\n0\n\n", 411),

@@ -28,6 +28,10 @@ void api_logs_more(struct api *api, struct answer *answer)
 
 void api_logs(struct api *api, uint64_t client, const struct control_request *request)
 {
+    if (!request->run[0] && !request->job[0]) {
+        answer_last(api->answers, client, 2, "name a job or a run");
+        return;
+    }
     if (!request->run[0] && !jobs_row(api->jobs, request->job)) {
         api_refuse_job(api, client, request->job);
         return;
