@@ -114,6 +114,25 @@ static void who_was_led_ahead_takes_the_others_along(void **state)
     story_end(scene.sim);
 }
 
+// Seed 1798291771678. Nobody would ever close it: each node sees to the due times that name it.
+static void a_claim_for_any_node_hides_no_run_of_each(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(1, 3, "2026-09-22 10:00:00");
+    const struct sim_job each = {.name = "each", .every_ms = MINUTES(1), .spread = DEFINITION_SPREAD_ALL};
+    struct sim_node *liar = sim->nodes[0];
+    story_define(liar, &each);
+    sim_run(sim, SECONDS(10));
+    const struct ledger_claim claim = {
+        .occurrence = sim_liar_due(liar, "main/each", story_time("2026-09-22 10:01:00")), .epoch.number = 9};
+    for (size_t i = 1; i < sim->node_count; i++)
+        sim_liar_claim(liar, sim->nodes[i], &claim);
+    sim_run(sim, MINUTES(2));
+    for (size_t i = 0; i < sim->node_count; i++)
+        story_all(sim->nodes[i], "each", LEDGER_OK);
+    story_end(sim);
+}
+
 // It is nobody's any more, but its last run lives.
 static void a_claim_of_a_deleted_job_harms_nobody(void **state)
 {
@@ -581,6 +600,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_epoch_of_a_liar_stops_no_job),
         cmocka_unit_test(who_was_led_ahead_takes_the_others_along),
+        cmocka_unit_test(a_claim_for_any_node_hides_no_run_of_each),
         cmocka_unit_test(a_claim_of_a_deleted_job_harms_nobody),
         cmocka_unit_test(a_life_that_nobody_signed_reserves_nothing),
         cmocka_unit_test(what_is_to_come_cannot_have_ended),

@@ -10,6 +10,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time.h"
 #include "node/core/ledger/history.h"
+#include "node/core/ledger/occurrence.h"
 #include "node/core/ledger/retry.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/run/runs.h"
@@ -291,13 +292,24 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
     ask_fleet(api->intake, answer, &query);
 }
 
+// A due time is for each node or for any, as its schedule says. What a liar claims of the other kind nobody
+// closes (intake/learn.c), and it would be told as the whole of the real ones.
+static bool can_be(const void *api, const struct history_due *due)
+{
+    const struct job *job = due->key.trigger != OCCURRENCE_ORDER ? find_job(api, due) : NULL;
+    bool is_for_any = node_id_is_zero(&due->key.target) || jobs_is_part(job, &due->key.target);
+    return !job || !hash_is_zero(&due->key.cause) || job->is_each != is_for_any;
+}
+
 void api_part_history(const struct api *api, struct answer *answer)
 {
+    history_keep(&answer->gather, can_be, api);
     history_part(&answer->gather, find_trigger, api);
 }
 
 void api_clip_history(const struct api *api, struct history *gather, int64_t after_ms, int64_t until_ms)
 {
+    history_keep(gather, can_be, api);
     history_part(gather, find_trigger, api);
     history_clip(gather, find_trigger, api, after_ms, until_ms);
 }

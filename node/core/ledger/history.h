@@ -77,6 +77,8 @@ void history_part(struct history *gather, history_find_trigger *find_trigger, co
 // due times nobody can tell any more stays whole, if its last is among them.
 void history_clip(struct history *gather, history_find_trigger *find_trigger, const void *context,
                   int64_t after_ms, int64_t until_ms);
+typedef bool history_filter(const void *context, const struct history_due *due);
+void history_keep(struct history *gather, history_filter *is_kept, const void *context); // and drops the rest
 // Makes one stretch of neighbours that did not run for the same reason. They are told without the claims
 // they had.
 void history_join(struct history *gather, history_find_trigger *find_trigger, const void *context);

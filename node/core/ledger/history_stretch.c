@@ -243,6 +243,17 @@ void history_clip(struct history *gather, history_find_trigger *find_trigger, co
     remove_parted(gather);
 }
 
+void history_keep(struct history *gather, history_filter *is_kept, const void *context)
+{
+    for (struct history_due *due = gather->items; due && due < gather->items + gather->count; due++) {
+        if (is_kept(context, due))
+            continue;
+        due->count = 0;
+        drop_runs(due);
+    }
+    remove_parted(gather);
+}
+
 // --- joining ---
 
 static int by_series(const void *a, const void *b)
