@@ -120,7 +120,8 @@ static const struct command COMMANDS[] = {
     },
     {
         .name = "restart",
-        .arguments = {"", 0, 0},
+        .arguments = {"[-- AGENT-OPTION...]", 0, 0},
+        .takes_rest = true,
         .help = "let this program take the place of the agent; running jobs go on",
         .example = "restart",
         .run = commands_restart,

@@ -6,6 +6,7 @@ import subprocess
 import unittest
 
 import fleet
+import network
 import story
 
 NOBODY = 65534
@@ -55,10 +56,12 @@ class Guests(story.Story):
             self.assertIn("run it as", self.colleague(command, status=fleet.FAILED))
         self.assertIn("all is well", one.run("status").stdout)
 
-        one.stop()
-        one.start()
+        listen = "--listen", f"{one.listen}:{network.PORT}"
+        one.run("restart", "--", *listen)
         self.assertIn("--group", self.colleague("jobs", status=fleet.NO_AGENT))
         self.assertFalse(os.path.exists(os.path.join(one.directory, "pin")))
+        one.run("restart", "--", *listen, "--group", grp.getgrgid(NOBODY).gr_name)
+        self.assertIn("backup", self.colleague("jobs"))
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@ import subprocess
 
 import fleet
 import history
+import network
 import processes
 import story
 
@@ -77,6 +78,16 @@ class Restart(story.Story):
         history.check_every_due_time_once(rows, 1000)
         self.assertEqual(set(history.outcomes(rows)) - {"open"}, {"ok"})
         self.assertEqual(len(set(lines_of(ticks))), len(lines_of(ticks)))
+
+    def test_other_options_are_taken_below_a_running_job(self):
+        mark = self.begin("slow", self.until_gate)
+        self.one.run("restart", "--", "--listen", f"{self.one.listen}:{network.PORT}", "--slots", "3")
+        for wrong in ("--slots", "many"), ("--dir", "/"), ("--help",), ("now",):
+            self.assertIn("keeps the options", self.one.run("restart", "--", *wrong, status=fleet.USAGE).stderr)
+        self.one.run("restart")
+        self.assertIn("slots 1/3", self.one.run("queue").stdout)
+        self.open_gate()
+        self.assertEqual((self.ended("slow")[0]["outcome"], len(lines_of(mark))), ("ok", 1))
 
     def test_an_inherited_run_is_limited_and_cancelled_and_dies_with_its_runner(self):
         cancelled = self.begin("cancelled", "exec sleep 600")

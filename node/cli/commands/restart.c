@@ -26,8 +26,11 @@ struct restart {
     int socket;
     char program[PATH_MAX];
     struct succession_message offer, answer;
-    const char *const *agent_line; // into the offer
+    const char *const *agent_line; // into the offer, or into the wish
     size_t agent_line_count;
+    const char **wish; // owned
+    size_t wish_count;
+    char directory[PATH_MAX];
 };
 
 static bool hear(int socket, size_t count_min, struct succession_message *ret_message)
@@ -49,9 +52,7 @@ static int call(struct restart *restart)
         return print_failure("%s/%s: %s", restart->client.directory, SUCCESSION_SOCKET, strerror(-error));
     if (!hear(restart->socket, SUCCESSION_OFFER_COUNT, &restart->offer))
         return print_failure("the agent does not answer, and " UNCHANGED "; its log says more");
-    size_t at = SUCCESSION_OFFER_COUNT;
-    while (at < restart->offer.count && restart->offer.words[at++][0])
-        ;
+    size_t at = succession_find_line(&restart->offer, SUCCESSION_OFFER_COUNT);
     restart->agent_line = restart->offer.words + at;
     restart->agent_line_count = restart->offer.count - at;
     return COMMAND_DONE;
@@ -82,14 +83,35 @@ static int check_versions(const struct restart *restart)
     return COMMAND_DONE;
 }
 
+// What stands behind `--` takes the place of all options that the agent has.
+static int make_wish(const struct command_line *line, struct restart *restart)
+{
+    restart->wish_count = SUCCESSION_WISH_COUNT;
+    const char *const head[] = {"", restart->agent_line[0], "agent", "--dir", restart->directory};
+    restart->wish =
+        base_alloc(SUCCESSION_WISH_COUNT + COUNT_OF(head) + line->rest_count, sizeof *restart->wish);
+    if (!line->has_rest)
+        return COMMAND_DONE;
+    if (!realpath(restart->client.directory, restart->directory))
+        return print_failure("%s: %s", restart->client.directory, strerror(errno));
+    for (size_t i = 0; i < COUNT_OF(head) + line->rest_count; i++)
+        restart->wish[restart->wish_count++] = i < COUNT_OF(head) ? head[i] : line->rest[i - COUNT_OF(head)];
+    restart->agent_line = restart->wish + SUCCESSION_WISH_COUNT + 1;
+    restart->agent_line_count = restart->wish_count - SUCCESSION_WISH_COUNT - 1;
+    return COMMAND_DONE;
+}
+
 static int check_options(const struct restart *restart)
 {
     struct command_line line;
     int status =
         command_line_parse((int)restart->agent_line_count, (char **)(uintptr_t)restart->agent_line, &line);
     if (status == COMMAND_DONE)
-        status = agent_check_options(&line);
+        status = line.wants_help ? print_usage("`katydid help agent` lists its options")
+                                 : agent_check_options(&line);
     command_line_deinit(&line);
+    if (status != COMMAND_DONE && restart->wish_count > SUCCESSION_WISH_COUNT)
+        return print_usage("the agent keeps the options that it has");
     if (status != COMMAND_DONE)
         return print_failure("the agent was started with that, and this program does not take it; " BY_HAND);
     return COMMAND_DONE;
@@ -100,7 +122,9 @@ static int take_place(struct restart *restart)
     const struct print_text form = print_format("%d", choose_form(restart));
     if (readlink("/proc/self/exe", restart->program, sizeof restart->program - 1) < 0)
         return print_failure("this program does not find itself: /proc/self/exe: %s", strerror(errno));
-    succession_send(restart->socket, (const char *[]){form.text, restart->program}, SUCCESSION_WISH_COUNT);
+    restart->wish[SUCCESSION_FORM] = form.text;
+    restart->wish[SUCCESSION_PROGRAM] = restart->program;
+    succession_send(restart->socket, restart->wish, restart->wish_count);
     if (!hear(restart->socket, SUCCESSION_ANSWER_COUNT, &restart->answer))
         return print_failure("the agent did not come back; its log says why");
     if (strcmp(restart->answer.words[SUCCESSION_VERDICT], SUCCESSION_DONE) != 0)
@@ -160,6 +184,8 @@ int commands_restart(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = check_versions(&restart);
     if (status == COMMAND_DONE)
+        status = make_wish(line, &restart);
+    if (status == COMMAND_DONE)
         status = check_options(&restart);
     if (status == COMMAND_DONE)
         status = take_place(&restart);
@@ -171,6 +197,7 @@ int commands_restart(const struct command_line *line)
     }
     if (restart.socket >= 0)
         close(restart.socket);
+    free(restart.wish);
     succession_deinit_message(&restart.offer);
     succession_deinit_message(&restart.answer);
     client_close(&restart.client);

@@ -100,7 +100,7 @@ static int let_guests_in(const struct runner *runner)
     struct pin pin;
     if (!runner->options->has_guests) {
         unlinkat(dir->directory, "pin", 0);
-        return 0;
+        return agent_dir_share(dir, "control", (gid_t)-1, 0600); // the runner before may have had some
     }
     int r = pin_load(dir->runner, &pin);
     if (r == 0)
@@ -118,8 +118,8 @@ static int open_doors(struct runner *runner, bool is_heir)
     }
     if (runner->control < 0)
         return fail("DIR/control", strerror(-runner->control));
-    int r = is_heir ? 0 : let_guests_in(runner);
-    if (r == -EPERM)
+    int r = let_guests_in(runner);
+    if (r == -EPERM && !is_heir)
         return fail("--group", "whoever runs the agent has to be root, or in that group");
     if (r != 0) // the schedule must not hang on this, with a full disk
         notice_say(EFFECT_WARNING, "the group cannot be let in: %s", strerror(-r));

@@ -63,6 +63,14 @@ void succession_send(int socket, const char *const *words, size_t count)
     buffer_deinit(&packet);
 }
 
+size_t succession_find_line(const struct succession_message *message, size_t head_count)
+{
+    size_t at = head_count;
+    while (at < message->count && message->words[at++][0])
+        ;
+    return at;
+}
+
 static struct succession_message load_command_line(void)
 {
     struct buffer text = {0};
@@ -77,7 +85,7 @@ static void hang_up(struct succession *succession)
 {
     if (succession->asker >= 0)
         close(succession->asker);
-    free(succession->program);
+    succession_deinit_message(&succession->wish);
     *succession = (struct succession){.listener = succession->listener, .asker = -1};
 }
 
@@ -132,7 +140,7 @@ static void grant(struct runner *runner, const char *form, const char *program)
         refuse(runner, "the user katydid could not run the program: type chmod 755 %.500s", program);
     } else {
         notice_say(EFFECT_INFO, "restarting as %s", program);
-        runner->succession.program = base_copy_text(program);
+        runner->succession.program = program;
         runner->succession.until_ms = UINT64_MAX;
         child_stop(&runner->child, clock_now_ms());
     }
@@ -146,7 +154,7 @@ int succession_descriptor(const struct succession *succession)
 void succession_read(struct runner *runner)
 {
     struct succession *succession = &runner->succession;
-    struct succession_message wish;
+    struct succession_message *wish = &succession->wish;
     if (succession->asker < 0) {
         succession->asker = accept4(succession->listener, NULL, NULL, SOCK_CLOEXEC);
         succession->until_ms = clock_now_ms() + SUCCESSION_WISH_MS;
@@ -154,11 +162,10 @@ void succession_read(struct runner *runner)
             offer(runner);
         return;
     }
-    if (succession_receive(succession->asker, &wish) && wish.count >= SUCCESSION_WISH_COUNT)
-        grant(runner, wish.words[SUCCESSION_FORM], wish.words[SUCCESSION_PROGRAM]);
+    if (succession_receive(succession->asker, wish) && wish->count >= SUCCESSION_WISH_COUNT)
+        grant(runner, wish->words[SUCCESSION_FORM], wish->words[SUCCESSION_PROGRAM]);
     else
         hang_up(succession);
-    succession_deinit_message(&wish);
 }
 
 // --- going -------------------------------------------------------------------
@@ -187,9 +194,12 @@ static int become(struct runner *runner)
     if (file < 0)
         return errno;
     struct succession_message line = load_command_line();
+    const struct succession_message *wish = &runner->succession.wish;
+    size_t at = succession_find_line(wish, SUCCESSION_WISH_COUNT);
+    const char **words = at < wish->count ? wish->words + at : line.words;
     setenv(VARIABLE, number_of((size_t)file).text, 1);
     bequest_keep_open(&bequest, true);
-    execv(runner->succession.program, (char *const *)(uintptr_t)line.words); // exec changes none of them
+    execv(runner->succession.program, (char *const *)(uintptr_t)words); // exec changes none of them
     int error = errno;
     bequest_keep_open(&bequest, false);
     unsetenv(VARIABLE);

@@ -5,13 +5,13 @@
 //   runner                                         the program that wants its place
 //   OFFER   forms of bequest.h, version of the  ->  judges whether it can go on from there
 //           store, build, command line
-//                                               <-  WISH  form, its own path
+//                                               <-  WISH  form, its own path, perhaps another command line
 //   stops the network process, waits for starts
 //   under way, writes the bequest, exec
 //   ANSWER  by the new runner, or why not       ->
 //
 // A message is one packet of words, each ended by a zero. This is how all versions meet, so words are only
-// ever added: at the end, and in the OFFER before the empty word that the command line follows.
+// ever added: at the end, or before the empty word that a command line follows.
 // Until the exec nothing is given up: after a refusal the runner goes on with a new network process.
 #ifndef NODE_IO_RUNNER_SUCCESSION_H
 #define NODE_IO_RUNNER_SUCCESSION_H
@@ -42,13 +42,16 @@ struct succession_message {
 bool succession_receive(int socket, struct succession_message *ret_message) WARN_UNUSED;
 void succession_deinit_message(struct succession_message *message);
 void succession_send(int socket, const char *const *words, size_t count); // a failure shows at the answer
+// Where the command line begins, behind at least `head_count` words; message->count: there is none.
+size_t succession_find_line(const struct succession_message *message, size_t head_count);
 
 struct runner;
 
 struct succession {
-    int listener, asker; // -1: none
-    char *program;       // owned; that was wished for. NULL: none yet
-    uint64_t until_ms;   // of what is waited for
+    int listener, asker;            // -1: none
+    struct succession_message wish; // owned
+    const char *program;            // into it, once it is granted; else NULL
+    uint64_t until_ms;              // of what is waited for
 };
 
 // Was this process a runner before it was this program?
