@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 import time
+import unittest
 
 import fleet
 import history
@@ -23,6 +24,7 @@ class Machine:
         self.root = self.node.directory
         self.cgroup = f"{cgroup_mount()}/katydid-booted-{os.getpid()}-{name}"
         subprocess.run(["cp", "-ax", f"{os.environ['KATYDID_SYSTEMS']}/{self.system}", self.root], check=True)
+        os.makedirs(f"{self.root}/opt", exist_ok=True)
         shutil.copy(fleet.BINARY, f"{self.root}/opt/katydid")
         for library in re.findall(r"=> (/\S+)", subprocess.run(["ldd", fleet.BINARY], capture_output=True, text=True).stdout):
             if not os.path.exists(self.root + library):
@@ -45,11 +47,12 @@ class Machine:
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=enter,
                 env={**os.environ, "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"})
         is_up = {"systemd": "systemctl is-system-running | grep -qx 'running\\|degraded'",
-                 "openrc": "grep -qx default /run/openrc/softlevel && ! pgrep -x openrc"}[self.system]
+                 "openrc": "grep -qx default /run/openrc/softlevel && ! pgrep -x openrc",
+                 "procd": "ubus call service list | grep log && ! pgrep -f '/etc/rc.d/[S]'"}[self.system]
         fleet.wait_until(lambda: self.init() and self.holds(is_up), 120, f"{self.node} has booted")
 
     def init(self):
-        return next((pid for pid in processes.children_of(self.boots.pid) if processes.name_of(pid) in ("init", "systemd")), None)
+        return next((pid for pid in processes.children_of(self.boots.pid) if processes.name_of(pid) in ("init", "systemd", "procd")), None)
 
     def shell(self, line, stdin=""):
         return subprocess.run(["nsenter", "-t", str(self.init()), "-a", "env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -99,6 +102,7 @@ def printed(beginning):
 class Booted:
     network_kind = network.Namespaces
     system = reload = restart = log = None
+    directory = "/var/lib/katydid"
 
     def begin_long_job(self, machine, name):
         machine.type(f"katydid add {name} --every 30d --node {machine.node} --user root --shell "
@@ -129,10 +133,10 @@ class Booted:
 
         self.begin_long_job(nas, "long")
         nas.type(self.reload)
-        nas.type("echo newer >> /opt/katydid && /opt/katydid service install && cmp /opt/katydid /proc/$(cat /var/lib/katydid/lock)/exe")
+        nas.type(f"echo newer >> /opt/katydid && /opt/katydid service install && cmp /opt/katydid /proc/$(cat {self.directory}/lock)/exe")
         self.end_long_job(nas, "long")
 
-        nas.type("kill -9 $(cat /var/lib/katydid/lock)")
+        nas.type(f"kill -9 $(cat {self.directory}/lock)")
         nas.wait("katydid jobs")
         pi.type("katydid leave")
         self.assertFalse(pi.holds("pgrep -f 'katydid.agen[t]|supervise-daemo[n]'"), "nothing is left to start it again")
@@ -143,10 +147,38 @@ class Booted:
 
         nas.type("katydid service remove")
         self.assertFalse(nas.holds("katydid jobs"))
-        self.assertEqual(nas.type("find /etc -name '*katydid*'"), "")
+        self.assertEqual(nas.type("find /etc -name '*katydid*' ! -path /etc/katydid ! -path '/etc/katydid/*'"), "")
         nas.reboot()
         self.assertFalse(nas.holds("katydid jobs"))
 
+    def change_options_below_a_job(self, action):
+        nas = Machine(self, "nas")
+        nas.type("/opt/katydid init --service > /dev/null; mkdir -p /etc/default")
+        self.begin_long_job(nas, "long")
+        nas.type(f"echo 'KATYDID_OPTIONS=\"--slots 3\"' > /etc/default/katydid; {action} && katydid queue | grep 'slots 1/3'")
+        nas.type(f"echo 'KATYDID_OPTIONS=\"--slots many\"' > /etc/default/katydid; ! {action} && katydid queue | grep 'slots 1/3'")
+        nas.type(f"echo 'KATYDID_OPTIONS=\"--slots 5\"' > /etc/default/katydid; {action}")
+        self.end_long_job(nas, "long")
+        nas.type(f"kill -9 $(cat {self.directory}/lock)")
+        nas.wait("katydid queue | grep 'slots 0/5'")
+
+    def test_a_reload_takes_new_options_below_a_running_job(self):
+        self.change_options_below_a_job(self.reload)
+
+    def test_a_stop_and_a_shutdown_give_jobs_their_grace(self):
+        nas = Machine(self, "nas")
+        nas.type("/opt/katydid init --service && katydid status && katydid doctor")
+        nas.type("katydid add slow --every 30d --user root --shell "
+                 "'trap \"sleep 4; touch /opt/ended; exit\" TERM; touch /opt/begun; sleep 600 & wait' > /dev/null")
+        for end in nas.reboot, lambda: nas.type(self.reload.replace("reload", "stop")):
+            nas.wait("katydid jobs")
+            nas.type("katydid run slow")
+            nas.wait("rm /opt/begun")
+            end()
+            nas.type("rm /opt/ended")
+
+
+class Debian(Booted):
     def test_a_node_older_than_its_service_with_options_and_a_job_that_does_what_it_could_under_cron(self):
         nas = Machine(self, "nas")
         self.assertIn("katydid service install", nas.type("/opt/katydid init"))
@@ -169,7 +201,7 @@ class Booted:
         nas.wait("test -e /opt/restarted && katydid jobs")
 
 
-class Systemd(Booted, story.Story):
+class Systemd(Debian, story.Story):
     system, reload, restart = "systemd", "systemctl reload katydid", "systemctl restart katydid"
     log = "journalctl -u katydid"
 
@@ -329,9 +361,21 @@ http.server.HTTPServer(("", 8080), Phone).serve_forever()"""
         nas.type(printed("katydid expel pi2"))
 
 
-class Openrc(Booted, story.Story):
+class Openrc(Debian, story.Story):
     system, reload, restart = "openrc", "rc-service katydid reload", "rc-service katydid restart"
     log = "cat /var/log/katydid.log"
+
+
+@unittest.skipUnless(os.path.isdir(os.environ.get("KATYDID_SYSTEMS", "") + "/procd"), "no root file system of OpenWrt")
+class Procd(Booted, story.Story):
+    system, reload, restart = "procd", "/etc/init.d/katydid reload", "/etc/init.d/katydid restart"
+    directory = "/etc/katydid/node"
+
+    def test_who_installs_is_told_of_sysupgrade(self):
+        self.assertIn("sysupgrade erases", Machine(self, "nas").type("/opt/katydid init --service"))
+
+    def test_a_restart_does_the_same_as_a_reload(self):
+        self.change_options_below_a_job(self.restart)
 
 
 if __name__ == "__main__":

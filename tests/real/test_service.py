@@ -7,6 +7,7 @@ import subprocess
 import unittest
 
 import fleet
+import network
 import processes
 import story
 
@@ -90,11 +91,12 @@ class Service(story.Story):
 
 class Scripts(story.Story):
     def test_that_for_procd_restarts_below_a_running_job_and_waits_at_a_stop(self):
-        """No procd can be had here. Like it, this stop only sends a signal."""
+        """Debian has no procd. Like it, this stop only sends a signal."""
         node, begun, ended = self.fleet.first_node(), self.fleet.path("begun"), self.fleet.path("ended")
         script = node.run("service", "show", "procd").stdout.replace("/usr/bin/katydid", fleet.BINARY) + f"""
             procd_open_instance() {{ :; }}; procd_close_instance() {{ :; }}; procd_set_param() {{ echo "$@"; }}
-            start() {{ start_service; }}
+            KATYDID_OPTIONS="--listen {node.listen}:{network.PORT}"
+            start() {{ start_service; }}; running() {{ ! flock -n {node.directory}/lock true; }}
             stop() {{ kill {node.runner} 2> /dev/null; service_stopped; }}\n"""
 
         def call(action):
@@ -103,7 +105,8 @@ class Scripts(story.Story):
         node.add("slow", "--every", "30d", "--shell", f"trap 'sleep 0.3; touch {ended}; exit' TERM; touch {begun}; sleep 600 & wait")
         node.run("run", "slow")
         fleet.wait_until(lambda: os.path.exists(begun), 30, "it runs")
-        self.assertIn(f"1 run goes on\ncommand {fleet.BINARY} agent --dir {node.directory}\n", call("restart"))
+        self.assertIn(f"1 run goes on\ncommand {fleet.BINARY} agent --dir {node.directory} --listen", call("restart"))
+        self.assertEqual(call("KATYDID_OPTIONS=--wrong; ! restart && running"), "")
         call(f"stop; test -e {ended}")
         self.assertRegex(call("restart"), "^command ")
 
@@ -111,7 +114,7 @@ class Scripts(story.Story):
         for manager, directory in (("openrc", "/var/lib/katydid"), ("procd", "/etc/katydid/node")):
             script = subprocess.run([fleet.BINARY, "service", "show", manager], capture_output=True, text=True, check=True).stdout
             subprocess.run(["sh", "-n"], input=script, text=True, check=True)
-            self.assertIn(f"/usr/bin/katydid restart --dir {directory}\n", script)
+            self.assertIn(f"/usr/bin/katydid restart --dir {directory} -- $KATYDID_OPTIONS", script)
 
 
 if __name__ == "__main__":

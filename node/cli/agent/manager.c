@@ -10,8 +10,13 @@
 
 enum { FILE_SIZE_MAX = 64 * 1024 };
 
-#define HEAD MANAGER_MARK ". Options of the agent: KATYDID_OPTIONS in " MANAGER_OPTIONS_FILE ".\n"
+#define HEAD         MANAGER_MARK ". Options of the agent: KATYDID_OPTIONS in " MANAGER_OPTIONS_FILE ".\n"
+#define READ_OPTIONS "[ -r " MANAGER_OPTIONS_FILE " ] && . " MANAGER_OPTIONS_FILE
+#define RELOAD       "@PROGRAM@ restart --dir @DIR@ -- $KATYDID_OPTIONS"
 
+// A restart of systemd cannot leave jobs alone. It waits for the end of the main process, which is their
+// parent, and 252 takes no other one meanwhile (MAINPID). Nor can it start a process in a cgroup that hands
+// controllers down.
 static const char SYSTEMD[] =
     HEAD "[Unit]\n"
          "Description=katydid, one schedule on many machines\n"
@@ -27,8 +32,9 @@ static const char SYSTEMD[] =
          "Type=notify\n"
          "EnvironmentFile=-" MANAGER_OPTIONS_FILE "\n"
          "ExecStart=@PROGRAM@ agent --dir @DIR@ $KATYDID_OPTIONS\n"
-         "# A reload goes over to the program that is installed now, and running jobs go on.\n"
-         "ExecReload=@PROGRAM@ restart --dir @DIR@\n"
+         "# A reload goes over to the program and the options of now, and running jobs go on.\n"
+         "# Options that are added to ExecStart belong here as well.\n"
+         "ExecReload=" RELOAD "\n"
          "# A restart waits until no job runs, for five minutes at most. A stop ends them.\n"
          "RestartKillSignal=SIGUSR1\n"
          "Restart=on-failure\n"
@@ -47,19 +53,19 @@ static const char SYSTEMD[] =
          "WantedBy=multi-user.target\n";
 
 static const char OPENRC[] =
-    "#!/sbin/openrc-run\n" HEAD "[ -r " MANAGER_OPTIONS_FILE " ] && . " MANAGER_OPTIONS_FILE "\n"
-    "\n"
+    "#!/sbin/openrc-run\n" HEAD "\n"
     "description=\"katydid, one schedule on many machines\"\n"
     "supervisor=supervise-daemon\n"
-    "command=@PROGRAM@\n"
-    "command_args=\"agent --dir @DIR@ $KATYDID_OPTIONS\"\n"
+    "# The supervisor keeps this line for good, and the options may change.\n"
+    "command=/bin/sh\n"
+    "command_args=\"-c '" READ_OPTIONS "; exec @PROGRAM@ agent --dir @DIR@ \\$KATYDID_OPTIONS'\"\n"
     "error_log=/var/log/katydid.log\n"
     "respawn_delay=3\n"
     "respawn_max=0\n"
     "retry=TERM/20/KILL/5\n"
     "required_files=@DIR@/runner/pin\n"
     "extra_started_commands=reload\n"
-    "description_reload=\"Go over to the program that is installed now; running jobs go on\"\n"
+    "description_reload=\"Go over to the program and the options of now; running jobs go on\"\n"
     "\n"
     "depend() {\n"
     "\tafter localmount netmount net networking hwclock swclock\n"
@@ -77,7 +83,8 @@ static const char OPENRC[] =
     "}\n"
     "\n"
     "reload() {\n"
-    "\t@PROGRAM@ restart --dir @DIR@\n"
+    "\t" READ_OPTIONS "\n"
+    "\t" RELOAD "\n"
     "}\n";
 
 static const char PROCD[] =
@@ -87,24 +94,25 @@ static const char PROCD[] =
     "\n"
     "start_service() {\n"
     "\t[ -e @DIR@/runner/pin ] && [ ! -e @DIR@/runner/left ] || return 0\n"
-    "\t[ -r " MANAGER_OPTIONS_FILE " ] && . " MANAGER_OPTIONS_FILE "\n"
+    "\t" READ_OPTIONS "\n"
     "\tprocd_open_instance\n"
     "\tprocd_set_param command @PROGRAM@ agent --dir @DIR@ $KATYDID_OPTIONS\n"
     "\tprocd_set_param respawn 3600 3 0\n"
     "\tprocd_set_param term_timeout 20\n"
     "\tprocd_set_param stderr 1\n"
+    "\t# Which changes nothing. Without it procd ends an agent whose options have changed.\n"
+    "\tprocd_set_param reload_signal HUP\n"
     "\tprocd_close_instance\n"
     "}\n"
     "\n"
-    "# Goes over to the program that is installed now; running jobs go on.\n"
+    "# Goes over to the program and the options of now; running jobs go on. The start tells procd.\n"
     "reload_service() {\n"
-    "\t@PROGRAM@ restart --dir @DIR@\n"
+    "\t" READ_OPTIONS "\n"
+    "\t" RELOAD " && start\n"
     "}\n"
     "\n"
-    "# So does this. A start ends the agent only if its options have changed.\n"
     "restart() {\n"
-    "\treload_service || stop\n"
-    "\tstart\n"
+    "\tif running; then reload_service; else start; fi\n"
     "}\n"
     "\n"
     "# procd does not wait, and a shutdown would kill the agent while it ends its jobs.\n"
@@ -164,6 +172,10 @@ static const struct manager MANAGERS[] = {
         .notice = "true",
         .boot_link = "/etc/rc.d/S95katydid",
         .log = "logread -e katydid",
+        // It could keep the node, but without its folders' modes, in memory, and copied while in use.
+        .warning =
+            "sysupgrade erases this node, the program and ~/.config/katydid: keep keys elsewhere too, and "
+            "come back by `katydid invite --replace`",
     },
 };
 

@@ -23,6 +23,7 @@ struct manager {
     const char *notice;                                      // one more: the file has changed
     const char *boot_link;                                   // what `enable` makes
     const char *log;                                         // what a person types to read the agent's log
+    const char *warning;                                     // for who installs; NULL: none
 };
 
 const struct manager *manager_find(const char *name);

@@ -370,6 +370,8 @@ static int install(struct service *service)
     if (status != COMMAND_DONE)
         return status;
     put_completion(service);
+    if (service->manager->warning)
+        say(service, "%s", service->manager->warning);
     if (service->runs)
         say(service, "the service katydid runs, and starts with the machine; its log: %s",
             service->manager->log);
