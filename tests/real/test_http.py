@@ -132,7 +132,7 @@ class Api(story.Story):
                              ("POST /v1/records HTTP/1.1\nHEAD\nTransfer-Encoding: chunked\n\n0\n\n", 411),
                              ("POST /v1/records HTTP/1.1\nHEAD\nContent-Length: 300000\n\n", 413),
                              ("POST /openapi.json HTTP/1.1\nHost: localhost\nContent-Length: 1\n\n", 413),
-                             ("GET /v1/members HTTP/1.0\nHEAD\nContent-Length : 0\n\n", 400),
+                             ("GET /v1/members HTTP/1.0\nHEAD\nA Note: none\n\n", 400),
                              (f"GET /{'a' * 9000} HTTP/1.1\n", 431), ("DELETE /v1/job HTTP/1.0\nHEAD\n\n", 405),
                              ("GET /v2 HTTP/1.0\nHEAD\n\n", 404), ("GET /v1/members HTTP/1.0\nEmpty:\nHEAD\n\n", 200)):
             head, _, body = self.raw(text).partition("\r\n\r\n")

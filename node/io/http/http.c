@@ -300,7 +300,7 @@ static int add_to_head(http_parser *parser, const char *data, size_t size, bool 
     return 0;
 }
 
-// The parser takes "Content-Length : 5" for a length, and a proxy before it may not: RFC 9112, 5.1.
+// RFC 9112, 5.1: a proxy before this server has to read the same names as it does.
 static int on_name(http_parser *parser, const char *data, size_t size)
 {
     if (memchr(data, ' ', size)) {
