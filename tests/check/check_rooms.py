@@ -15,7 +15,7 @@ import tree
 ORDER = {
     "node/core/": ("calendar queue ledger self membership transport job group replication client cause run "
                    "schedule trigger ownership intake api inbox").split(),
-    "node/cli/": "output job agent commands".split(),
+    "node/cli/": "output job agent notify doctor commands".split(),
     "node/io/runner/": "disk sandbox trust exec authorize".split(),
 }
 ALL_KNOWING = {"node/core/core.h", "node/core/state.h"} # for the last folder alone

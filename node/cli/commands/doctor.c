@@ -10,6 +10,7 @@
 #include "node/cli/doctor/host_check.h"
 #include "node/cli/doctor/job_check.h"
 #include "node/cli/doctor/member_check.h"
+#include "node/cli/job/wording.h"
 #include "node/core/api/problems.h"
 #include "node/io/clock.h"
 
@@ -45,7 +46,7 @@ static const struct {
 
 static bool is_of_job(const char *problem)
 {
-    return strncmp(problem, "job ", 4) == 0 || strncmp(problem, "channel ", 8) == 0;
+    return wording_begins(problem, "job ") || wording_begins(problem, "channel ");
 }
 
 // Is it to be mended on another node? Of two sets of zone data the older one is.
@@ -94,7 +95,7 @@ static void tell_job_problems(struct checkup *checkup, const struct said *said)
     char name[NAME_JOB_ROOM], job[NAME_JOB_ROOM], namespace_name[NAME_ROOM], short_name[NAME_ROOM];
     for (size_t i = 0; i < said->count; i++) {
         const char *problem = said->problems[i];
-        if (strncmp(problem, "job ", 4) != 0 || !strstr(problem, ": another node says: "))
+        if (!wording_begins(problem, "job ") || !strstr(problem, ": another node says: "))
             continue;
         snprintf(name, sizeof name, "%.*s", (int)strcspn(problem + 4, ":"), problem + 4);
         if (!name_split_job(name, namespace_name, short_name))

@@ -116,3 +116,9 @@ void chart_advise_why(const struct chart *chart, struct checkup *checkup, const 
         memcpy(strchr(due, '.'), "Z", 2);
     report_command(&checkup->report, "katydid why %s %s", chart->name, due);
 }
+
+void chart_advise_logs(struct checkup *checkup, const struct control_run *row)
+{
+    const size_t id_size = 6; // bytes that tell it from all others
+    report_command(&checkup->report, "katydid logs %s", print_hex(&row->run, id_size).text);
+}

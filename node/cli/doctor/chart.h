@@ -10,8 +10,6 @@
 enum {
     CHART_ROW_COUNT_MAX = 500, // due times of one job
     CHART_LATE_MS = 2000,      // a start that is later than this is worth a word
-    CHART_READ_MS = 5000,      // for the last line of a log
-    CHART_RUN_ID_SIZE = 6,     // bytes of it in a command
 };
 
 struct chart {
@@ -49,7 +47,8 @@ int64_t chart_late_ms(const struct control_run *row, int64_t now_ms);
 bool chart_has_failed(enum ledger_status status);    // it ran, and not well
 bool chart_has_not_fired(enum ledger_status status); // and nobody has cancelled it
 
-// The command for the finding that was added last: the story of this row.
+// The command for the finding that was added last: the story of this row, or what its run wrote.
 void chart_advise_why(const struct chart *chart, struct checkup *checkup, const struct control_run *row);
+void chart_advise_logs(struct checkup *checkup, const struct control_run *row);
 
 #endif

@@ -8,8 +8,6 @@
 #include "node/cli/output/local_time.h"
 #include "node/io/clock.h"
 
-enum { NAMED_COUNT_MAX = 3 };
-
 static bool wait_for_agent(void *context, int socket)
 {
     struct checkup *checkup = context;
@@ -23,7 +21,7 @@ static bool wait_for_agent(void *context, int socket)
 
 bool checkup_open(struct checkup *checkup, const char *directory)
 {
-    checkup->arena.ceiling = SIZE_MAX;
+    checkup->arena.ceiling = checkup->report.arena.ceiling = SIZE_MAX;
     checkup->until_ms = clock_now_ms() + CHECKUP_PATIENCE_MS;
     bool is_open = client_open_quietly(directory, &checkup->client);
     checkup->client.wait = wait_for_agent;
@@ -117,10 +115,10 @@ void checkup_tell_unreachable(struct checkup *checkup)
 {
     const size_t count = checkup->unreachable_count;
     struct buffer names = {0};
-    for (size_t i = 0; i < MIN_OF(count, (size_t)NAMED_COUNT_MAX); i++)
+    for (size_t i = 0; i < MIN_OF(count, (size_t)CHECKUP_NAMED_MAX); i++)
         buffer_add_format(&names, "%s%s", i ? ", " : "", checkup->unreachable[i]);
-    if (count > NAMED_COUNT_MAX)
-        buffer_add_format(&names, " and %zu more", count - NAMED_COUNT_MAX);
+    if (count > CHECKUP_NAMED_MAX)
+        buffer_add_format(&names, " and %zu more", count - CHECKUP_NAMED_MAX);
     buffer_add_u8(&names, 0);
     if (count)
         report_unseen(&checkup->report, "runs and logs on %s, which could not be asked",

@@ -12,6 +12,7 @@
 enum {
     CHECKUP_PATIENCE_MS = 20000, // then no further job is begun
     CHECKUP_SILENCE_MS = 10000,  // of the agent, which itself waits two seconds for others
+    CHECKUP_NAMED_MAX = 3,       // nodes with one kind of trouble; the others are counted
 };
 
 struct checkup {

@@ -3,8 +3,11 @@
 #include <string.h>
 
 #include "node/cli/agent/last_run.h"
+#include "node/cli/job/wording.h"
 #include "node/core/ledger/streak.h"
 #include "node/io/clock.h"
+
+enum { READ_MS = 5000 }; // for the last line of a log
 
 struct failures {
     const struct control_run *newest;
@@ -95,19 +98,17 @@ static struct print_text describe_change(const struct checkup *checkup, const st
     return print_format("%s", good || failures->row_count == 1 ? "" : "; no run on record went well");
 }
 
-// What the shell and the kernel mean by their numbers.
+// What the shell means by its numbers.
 static const char *gloss(const struct control_run *row)
 {
-    if (row->status != LEDGER_FAILED)
-        return "";
-    if (row->exit_code == 126 || row->exit_code == 127)
-        return row->exit_code == 127 ? " (a command was not found)" : " (a command is not executable)";
-    return "";
+    if (row->status == LEDGER_FAILED && row->exit_code == 126)
+        return " (a command is not executable)";
+    return row->status == LEDGER_FAILED && row->exit_code == 127 ? " (a command was not found)" : "";
 }
 
 static struct print_text describe_how(const struct control_run *row)
 {
-    if (row->status == LEDGER_TIMEOUT && strncmp(row->reason, "time limit", 10) == 0)
+    if (row->status == LEDGER_TIMEOUT && wording_begins(row->reason, "time limit"))
         return print_format("it was ended by its time limit, after %s",
                             print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text);
     const char *status =
@@ -124,7 +125,7 @@ static void advise(struct checkup *checkup, const struct chart *chart, const str
     if (channel)
         report_command(&checkup->report, "katydid notify test %s", channel);
     else if (row->output_bytes && !row->part_count)
-        report_command(&checkup->report, "katydid logs %s", print_hex(&row->run, CHART_RUN_ID_SIZE).text);
+        chart_advise_logs(checkup, row);
     else
         chart_advise_why(chart, checkup, row);
 }
@@ -140,16 +141,17 @@ void fail_check_job(struct checkup *checkup, const struct chart *chart)
     const uint64_t count = still_fails ? failures.row_count : failures.count;
     const struct print_text line =
         row->output_bytes && !row->part_count && checkup_has_time(checkup)
-            ? last_run_ask_line(&checkup->client, &row->run, clock_now_ms() + CHART_READ_MS)
+            ? last_run_ask_line(&checkup->client, &row->run, clock_now_ms() + READ_MS)
             : print_format("%s", "");
     const struct print_text at = checkup_time(checkup, still_fails ? failures.first->due_ms : row->due_ms);
     const struct print_text when = count == 1
                                        ? print_format("at %s", at.text)
                                        : print_format("%llu times%s %s", (unsigned long long)count,
                                                       still_fails ? " in a row since" : ", last at", at.text);
-    report_add(&checkup->report, &(struct report_finding){"failed", still_fails, chart->job, NULL, line.text},
-               "%s failed %s,%s: %s%s", chart->name, when.text, describe_where(chart, &failures).text,
-               describe_how(row).text,
+    const struct report_finding finding = {
+        .kind = "failed", .needs_person = still_fails, .job = chart->job, .quote = line.text};
+    report_add(&checkup->report, &finding, "%s failed %s,%s: %s%s", chart->name, when.text,
+               describe_where(chart, &failures).text, describe_how(row).text,
                still_fails                       ? describe_change(checkup, chart, &failures).text
                : chart->last_status == LEDGER_OK ? "; it is well again"
                                                  : "");

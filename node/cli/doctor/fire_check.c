@@ -4,13 +4,9 @@
 
 #include "crdt/stamp.h"
 #include "node/cli/doctor/host_check.h"
+#include "node/cli/job/wording.h"
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/streak.h"
-
-static bool begins(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
 
 // ---- what holds it now ----
 
@@ -18,7 +14,7 @@ bool fire_check_is_stuck(const struct chart *chart)
 {
     if (chart->is_paused)
         return streak_is_told(chart->problem);
-    return chart->blocker || (chart->problem[0] && !begins(chart->problem, "blackout"));
+    return chart->blocker || (chart->problem[0] && !wording_begins(chart->problem, "blackout"));
 }
 
 // Machines that are away or unfit have findings of their own; what no machine can mend is the definition's.
@@ -32,11 +28,11 @@ static void advise_problem(struct checkup *checkup, const struct chart *chart)
         is_of_members |= strstr(problem, OF_MEMBERS[i]) != NULL;
     if (streak_is_told(problem))
         report_command(&checkup->report, "katydid resume %s", chart->name);
-    else if (begins(problem, "blackout"))
+    else if (wording_begins(problem, "blackout"))
         report_command(&checkup->report, "katydid next %s", chart->name);
     else if (strstr(problem, "tzdata"))
         host_check_advise_zones(checkup);
-    else if (begins(problem, JOBS_DENIED) && strstr(problem, "signer"))
+    else if (wording_begins(problem, JOBS_DENIED) && strstr(problem, "signer"))
         report_command(&checkup->report, "katydid key list");
     else if (is_of_members || strstr(problem, "time zone"))
         report_command(&checkup->report, "katydid members");
@@ -111,10 +107,12 @@ static enum hindrance hindrance_of(const struct control_run *row)
     if (row->status == LEDGER_DENIED || row->status == LEDGER_BLOCKED)
         return row->status == LEDGER_DENIED ? DENIED : BLOCKED;
     if (row->status == LEDGER_MISSED)
-        return begins(row->reason, "no node was there") ? ALL_OFF : MISSED;
-    if (begins(row->reason, "busy"))
+        return wording_begins(row->reason, "no node was there") ? ALL_OFF : MISSED;
+    if (wording_begins(row->reason, "busy"))
         return BUSY;
-    return begins(row->reason, "paused") ? PAUSED : begins(row->reason, "blackout") ? BLACKOUT : SKIPPED;
+    return wording_begins(row->reason, "paused")     ? PAUSED
+           : wording_begins(row->reason, "blackout") ? BLACKOUT
+                                                     : SKIPPED;
 }
 
 struct tally { // of due times with one hindrance
@@ -171,7 +169,7 @@ static void tell_tally(struct checkup *checkup, const struct chart *chart, enum 
                tally.count > 1 ? print_format("%llu times, last ", (unsigned long long)tally.count).text : "",
                checkup_time(checkup, row->last_due_ms).text, cause.text[0] ? cause.text : row->reason);
     if (running && running->status == LEDGER_OPEN && !running->part_count)
-        report_command(&checkup->report, "katydid logs %s", print_hex(&running->run, CHART_RUN_ID_SIZE).text);
+        chart_advise_logs(checkup, running);
     else if (hindrance == ALL_OFF && finding.needs_person)
         report_command(&checkup->report, "katydid run %s", chart->name);
     else
@@ -184,7 +182,7 @@ static bool is_told(const struct chart *chart, enum hindrance hindrance)
     if (hindrance == PAUSED)
         return chart->is_paused;
     if (hindrance == BLACKOUT)
-        return begins(chart->problem, "blackout");
+        return wording_begins(chart->problem, "blackout");
     return (hindrance == DENIED || hindrance == BLOCKED) && chart->problem[0] && fire_check_is_stuck(chart);
 }
 

@@ -11,10 +11,10 @@
 
 #include "node/cli/agent/manager.h"
 #include "node/cli/agent/option.h"
+#include "node/cli/job/wording.h"
 #include "node/io/file.h"
 
 enum {
-    PROC_SIZE_MAX = 64 * 1024,
     ROOM_BYTES_MIN = 256 * 1024 * 1024, // as much as a node ever stores; of a small disk a twentieth will do
     ROOM_SHARE_MIN = 20,
 };
@@ -74,41 +74,34 @@ static pid_t find_runner(const struct checkup *checkup)
     return getsockopt(checkup->client.socket, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 ? peer.pid : 0;
 }
 
-// "" where it cannot be read. free() it.
-static char *read_proc(struct print_text path)
+// "" where it cannot be read.
+static const char *read_proc(struct checkup *checkup, long pid, const char *file)
 {
     struct buffer text = {0};
-    if (file_load(path.text, PROC_SIZE_MAX, &text))
-        buffer_clear(&text);
-    buffer_add_u8(&text, 0);
-    char *copy = base_copy_text((const char *)text.data);
+    const char *kept =
+        checkup_keep(checkup, wording_load(print_format("/proc/%ld/%s", pid, file).text, &text));
     buffer_deinit(&text);
-    return copy;
+    return kept;
 }
 
 // The runner's children are the network process and jobs, and a job may be frozen on purpose.
-static bool is_stopped_like(long pid, const char *name)
+static bool is_stopped_like(struct checkup *checkup, long pid, const char *name)
 {
-    char *own = read_proc(print_format("/proc/%ld/comm", pid)),
-         *stat = read_proc(print_format("/proc/%ld/stat", pid));
-    const char *state = strrchr(stat, ')');
-    bool is_stopped = strncmp(own, name, strcspn(name, "\n")) == 0 && state && strncmp(state, ") T", 3) == 0;
-    free(own);
-    free(stat);
-    return is_stopped;
+    const char *state = strrchr(read_proc(checkup, pid, "stat"), ')');
+    return state && wording_begins(state, ") T") &&
+           strncmp(read_proc(checkup, pid, "comm"), name, strcspn(name, "\n")) == 0;
 }
 
 bool host_check_stopped(struct checkup *checkup)
 {
     const long runner = find_runner(checkup);
-    char *name = read_proc(print_format("/proc/%ld/comm", runner));
-    char *children = read_proc(print_format("/proc/%ld/task/%ld/children", runner, runner)), *rest = children;
+    const char *name = read_proc(checkup, runner, "comm");
+    const char *children = read_proc(checkup, runner, print_format("task/%ld/children", runner).text);
     struct print_text stopped = {""};
-    for (long pid = runner; pid > 0 && name[0]; pid = strtol(rest, &rest, 10))
-        if (is_stopped_like(pid, name))
+    char *rest;
+    for (long pid = runner; pid > 0 && name[0]; pid = strtol(children, &rest, 10), children = rest)
+        if (is_stopped_like(checkup, pid, name))
             stopped = print_format("%s %ld", stopped.text, pid);
-    free(name);
-    free(children);
     if (!stopped.text[0])
         return false;
     report_add(&checkup->report, &AGENT,
@@ -137,29 +130,21 @@ void host_check_mute(struct checkup *checkup)
 
 // ---- the machine ----
 
-// The database may have been given a disk of its own. free() it.
-static char *store_path(const struct checkup *checkup)
+// The database may have been given a disk of its own.
+static const char *store_path(struct checkup *checkup)
 {
-    return print_new("%s/net", checkup->client.directory);
+    return wording_format(&checkup->arena, "%s/net", checkup->client.directory);
 }
 
 void host_check_advise_disk(struct checkup *checkup)
 {
-    struct buffer quoted = {0};
-    char *path = store_path(checkup);
-    buffer_add_quoted(&quoted, path);
-    report_command(&checkup->report, "df -h %.*s", (int)quoted.size, (const char *)quoted.data);
-    buffer_deinit(&quoted);
-    free(path);
+    report_command(&checkup->report, "df -h %s", wording_quote(&checkup->arena, store_path(checkup)));
 }
 
 void host_check_disk(struct checkup *checkup)
 {
     struct statvfs disk;
-    char *path = store_path(checkup);
-    bool is_known = statvfs(path, &disk) == 0 && disk.f_blocks;
-    free(path);
-    if (!is_known) {
+    if (statvfs(store_path(checkup), &disk) != 0 || !disk.f_blocks) {
         report_unseen(&checkup->report, "room on the disk");
         return;
     }

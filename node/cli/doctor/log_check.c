@@ -62,7 +62,7 @@ static void tell_gap(struct checkup *checkup, const struct chart *chart, const s
 {
     report_add(&checkup->report, &(struct report_finding){.kind = "log", .job = chart->job},
                "the log of %s at %s %s", chart->name, checkup_time(checkup, row->due_ms).text, why);
-    report_command(&checkup->report, "katydid logs %s", print_hex(&row->run, CHART_RUN_ID_SIZE).text);
+    chart_advise_logs(checkup, row);
 }
 
 static void check_bytes(struct checkup *checkup, const struct chart *chart, const struct control_run *row)

@@ -7,10 +7,7 @@
 #include "node/cli/agent/call.h"
 #include "node/cli/doctor/host_check.h"
 
-enum {
-    NAMED_COUNT_MAX = 3,   // nodes with one kind of trouble; the others are counted
-    CLOCK_APART_MS = 2000, // from the middle of all
-};
+enum { CLOCK_APART_MS = 2000 }; // from the middle of all
 
 static bool is_here(const struct control_member *member)
 {
@@ -25,10 +22,10 @@ static const char *place_of(const struct control_member *member)
 // Of `count` nodes the first were named.
 static void tell_rest(struct checkup *checkup, struct report_finding finding, size_t count, const char *what)
 {
-    if (count <= NAMED_COUNT_MAX)
+    if (count <= CHECKUP_NAMED_MAX)
         return;
     finding.on = NULL;
-    report_add(&checkup->report, &finding, "and %zu more %s", count - NAMED_COUNT_MAX, what);
+    report_add(&checkup->report, &finding, "and %zu more %s", count - CHECKUP_NAMED_MAX, what);
     report_command(&checkup->report, "katydid members");
 }
 
@@ -102,9 +99,9 @@ static void tell_ways(struct checkup *checkup, const struct way *ways, size_t co
 {
     size_t dead = 0, shut = 0, open = 0;
     for (const struct way *way = ways; way < ways + count; way++) {
-        if (way->member->state == CONTROL_DEAD && dead++ < NAMED_COUNT_MAX)
+        if (way->member->state == CONTROL_DEAD && dead++ < CHECKUP_NAMED_MAX)
             tell_dead(checkup, way);
-        if (is_half_shut(way) && shut++ < NAMED_COUNT_MAX)
+        if (is_half_shut(way) && shut++ < CHECKUP_NAMED_MAX)
             tell_half_shut(checkup, way);
         open += way->member->state == CONTROL_ALIVE && way->tcp.to.ip_size && !is_half_shut(way);
     }
@@ -157,7 +154,7 @@ static void check_unheard(struct checkup *checkup)
     struct report_finding finding = {.kind = "node"};
     size_t count = 0;
     for (size_t i = 0; i < checkup->member_count; i++) {
-        if (checkup->members[i].state != CONTROL_UNHEARD || count++ >= NAMED_COUNT_MAX)
+        if (checkup->members[i].state != CONTROL_UNHEARD || count++ >= CHECKUP_NAMED_MAX)
             continue;
         finding.on = checkup->members[i].name;
         report_add(&checkup->report, &finding,
@@ -237,7 +234,7 @@ static void check_clocks(struct checkup *checkup)
         const struct control_member *member = &checkup->members[i];
         const int64_t apart_ms = has_clock(member) ? offset_ms(member) - clocks.middle_ms : 0;
         const bool is_doubted = is_here(member) && member->version[0] && !member->clock_trusted;
-        if ((is_doubted ? !member->self : llabs(apart_ms) >= CLOCK_APART_MS) && wrong++ < NAMED_COUNT_MAX)
+        if ((is_doubted ? !member->self : llabs(apart_ms) >= CLOCK_APART_MS) && wrong++ < CHECKUP_NAMED_MAX)
             tell_clock(checkup, member, apart_ms, clocks.count > 2 ? "the others" : "this one");
     }
     tell_rest(checkup, CLOCK, wrong, "clocks are off");
@@ -286,7 +283,7 @@ static void check_zones(struct checkup *checkup)
     size_t count = 0;
     for (size_t i = 0; i < checkup->member_count; i++) {
         const struct control_member *member = &checkup->members[i];
-        if (!is_here(member) || !member->lacks_zones || count++ >= NAMED_COUNT_MAX)
+        if (!is_here(member) || !member->lacks_zones || count++ >= CHECKUP_NAMED_MAX)
             continue;
         finding.on = place_of(member);
         report_add(&checkup->report, &finding,
@@ -310,7 +307,8 @@ static void check_confinement(struct checkup *checkup)
         const struct control_member *member = &checkup->members[i];
         bool has_told = is_here(member) && member->version[0];
         partly += has_told && member->confined == MEMBER_CONFINED_PARTLY;
-        if (!has_told || member->self || member->confined != MEMBER_CONFINED_NO || count++ >= NAMED_COUNT_MAX)
+        if (!has_told || member->self || member->confined != MEMBER_CONFINED_NO ||
+            count++ >= CHECKUP_NAMED_MAX)
             continue;
         finding.on = member->name;
         report_add(&checkup->report, &finding, "on %s the process that talks to the network is not confined",

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/agent/manager.h"
+#include "node/cli/job/wording.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/wrap.h"
@@ -14,17 +14,15 @@ enum {
     TEXT_ROOM = 1024,
 };
 
-#define PROGRAM "katydid "
-
-struct report_entry { // owns its texts but `kind`; "": none
+struct report_entry { // "": none
     const char *kind;
     bool needs_person;
-    char *job, *on, *quote, *text, *command;
+    const char *job, *on, *quote, *text, *command;
 };
 
-static char *copy(const char *text)
+static const char *copy(struct report *report, const char *text)
 {
-    return base_copy_text(text ? text : "");
+    return arena_text(&report->arena, bytes_of_text(text ? text : ""));
 }
 
 void report_add(struct report *report, const struct report_finding *finding, const char *format, ...)
@@ -34,59 +32,53 @@ void report_add(struct report *report, const struct report_finding *finding, con
     *APPEND(report->entries, report->count, report->capacity) =
         (struct report_entry){.kind = finding->kind,
                               .needs_person = finding->needs_person,
-                              .job = copy(finding->job),
-                              .on = copy(finding->on),
-                              .quote = copy(finding->quote),
-                              .text = copy(text)};
+                              .job = copy(report, finding->job),
+                              .on = copy(report, finding->on),
+                              .quote = copy(report, finding->quote),
+                              .text = copy(report, text)};
 }
 
-static void cut_advice(char *text, const char *command)
+static const char *without_advice(struct arena *arena, const char *text, const char *command)
 {
-    char *advice = print_new("; `%s`", command), *at = strstr(text, advice);
-    if (at && (!at[strlen(advice)] || strcmp(at + strlen(advice), " there") == 0))
-        *at = '\0';
-    free(advice);
+    const char *advice = wording_format(arena, "; `%s`", command), *at = strstr(text, advice);
+    bool is_last = at && (!at[strlen(advice)] || strcmp(at + strlen(advice), " there") == 0);
+    return is_last ? wording_trim(arena, text, (size_t)(at - text)) : text;
 }
 
 void report_command(struct report *report, const char *format, ...)
 {
     char command[TEXT_ROOM];
-    struct buffer typed = {0};
     FORMAT_TEXT(command, format);
     assert(report->count && !report->entries[report->count - 1].command);
     struct report_entry *entry = &report->entries[report->count - 1];
-    cut_advice(entry->text, command);
-    buffer_add_text(&typed, command);
-    if (report->directory && !entry->on[0] && strncmp(command, PROGRAM, strlen(PROGRAM)) == 0) {
-        buffer_add_text(&typed, " --dir ");
-        (manager_is_plain_path(report->directory) ? buffer_add_text : buffer_add_quoted)(&typed,
-                                                                                         report->directory);
-    }
-    buffer_add_u8(&typed, 0);
-    entry->command = copy((const char *)typed.data);
-    buffer_deinit(&typed);
+    entry->text = without_advice(&report->arena, entry->text, command);
+    if (report->directory && !entry->on[0] && wording_begins(command, "katydid "))
+        entry->command = wording_format(&report->arena, "%s --dir %s", command,
+                                        wording_quote(&report->arena, report->directory));
+    else
+        entry->command = copy(report, command);
 }
 
-static void add_once(struct report_texts *texts, const char *text)
+static void add_once(struct report *report, struct report_texts *texts, const char *text)
 {
     for (size_t i = 0; i < texts->count; i++)
         if (strcmp(texts->items[i], text) == 0)
             return;
-    *APPEND(texts->items, texts->count, texts->capacity) = copy(text);
+    *APPEND(texts->items, texts->count, texts->capacity) = copy(report, text);
 }
 
 void report_well(struct report *report, const char *format, ...)
 {
     char text[TEXT_ROOM];
     FORMAT_TEXT(text, format);
-    add_once(&report->well, text);
+    add_once(report, &report->well, text);
 }
 
 void report_unseen(struct report *report, const char *format, ...)
 {
     char text[TEXT_ROOM];
     FORMAT_TEXT(text, format);
-    add_once(&report->unseen, text);
+    add_once(report, &report->unseen, text);
 }
 
 bool report_has_kind(const struct report *report, const char *kind)
@@ -204,25 +196,10 @@ void report_print_document(const struct report *report, int64_t since_ms)
                              texts_document(&report->unseen)));
 }
 
-static void texts_deinit(struct report_texts *texts)
-{
-    while (texts->count)
-        free(texts->items[--texts->count]);
-    free(texts->items);
-}
-
 void report_deinit(struct report *report)
 {
-    for (size_t i = 0; i < report->count; i++) {
-        const struct report_entry *entry = &report->entries[i];
-        free(entry->job);
-        free(entry->on);
-        free(entry->quote);
-        free(entry->text);
-        free(entry->command);
-    }
     free(report->entries);
-    texts_deinit(&report->well);
-    texts_deinit(&report->unseen);
-    *report = (struct report){0};
+    free(report->well.items);
+    free(report->unseen.items);
+    arena_deinit(&report->arena);
 }

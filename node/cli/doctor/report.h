@@ -6,6 +6,7 @@
 #define NODE_CLI_DOCTOR_REPORT_H
 
 #include "node/cli/output/print.h"
+#include "proto/arena.h"
 
 struct report_finding {
     const char *kind;  // a literal, for scripts: "late", "not_fired", "failed", "log", "clock", ...
@@ -16,7 +17,7 @@ struct report_finding {
 };
 
 struct report_texts {
-    char **items; // owned, and what they point to
+    const char **items; // owned
     size_t count, capacity;
 };
 
@@ -24,6 +25,7 @@ struct report_entry;
 
 struct report {
     const char *directory;        // the --dir that was typed, which commands need too; NULL: none
+    struct arena arena;           // of all texts; it must have no ceiling
     struct report_entry *entries; // owned
     size_t count, capacity;
     struct report_texts well, unseen;
