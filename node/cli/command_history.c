@@ -7,7 +7,8 @@ static const struct command_option RUNS[] = {
     {"since", "TIME", false, "only what was due since then, like 2h or yesterday 12:00"},
     {"limit", "N", false, "at most so many (default 20)"},
     {"failed", NULL, false, "only what did not end well"},
-    {"duplicates", NULL, false, "only what ran more than once, with every run"},
+    {"duplicates", NULL, false,
+     "only what ran more than once, with every run, of the last 2000 due times or --limit"},
     {"long", NULL, false, "also what each waited and used, and by how much its prediction was off"},
 };
 

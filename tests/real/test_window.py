@@ -64,6 +64,7 @@ class Pages(story.Story):
         self.assertEqual(dues(failed=True), [(number * 7_000, 0) for number in (36, 27, 18, 9, 0)])
         self.assertEqual(dues(duplicates=True), [(70_000, 0)] * 2)
         self.assertEqual([due for due in dues() if due[1]], [(70_000, 1)])
+        self.assertEqual([row["job"] for row in self.node.ask("runs", "--duplicates")["items"]], ["slow"] * 2)  # not of the last 20
 
     def test_the_story_comes_the_oldest_first(self):
         http = served.by_agent(self.node)

@@ -327,7 +327,7 @@ static int show(const struct command_line *line, struct client *client, struct c
         print_notice("nothing has run: %s", list->problem);
     else if (is_empty)
         print_notice("nothing %s", request->failed       ? "failed"
-                                   : request->duplicates ? "ran twice"
+                                   : request->duplicates ? "ran twice lately"
                                                          : "has been due yet");
     return client_end(client);
 }

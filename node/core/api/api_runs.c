@@ -23,7 +23,8 @@
 enum {
     ANSWER_RUNS_LIMIT_DEFAULT = 20,
     ANSWER_RUNS_LIMIT_MAX = 10000,
-    ANSWER_SETTLED_MS = 60000, // until then the next owner sees to what an expelled one had claimed
+    ANSWER_DOUBLES_AMONG_MIN = 2000, // due times; no node knows alone which of them ran twice
+    ANSWER_SETTLED_MS = 60000,       // until then the next owner sees to what an expelled one had claimed
 };
 
 // What runs here now is not on disk yet.
@@ -288,6 +289,8 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
                                  .until_ms = api->self->wall_ms, // claims lie ahead; they are no history yet
                                  .limit = MIN_OF(answer->limit, (uint32_t)ANSWER_RUNS_LIMIT_MAX),
                                  .failed = request->failed};
+    if (request->duplicates)
+        query.limit = MAX_OF(query.limit, (uint32_t)ANSWER_DOUBLES_AMONG_MIN);
     snprintf(query.run_prefix, sizeof query.run_prefix, "%s", request->run);
     ask_fleet(api->intake, answer, &query);
 }
