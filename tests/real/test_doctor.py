@@ -95,13 +95,14 @@ class Jobs(Case):
         one.run("run", "fine", "--wait")
         self.assertRegex(self.read(one), r"(?s)^one, since .*: nothing needs you\n.*well: the agent; .*1 of 1 job;.*not looked at: ")
         self.assertIn("1 run ok and on time", self.doctor(one, "fine", "--since", "1h")["well"])
-        self.assertIn("not due in that time", self.read(one, "fine", "--since", "now"))
+        self.assertRegex(self.read(one, "fine", "--since", "now"), r"not due in that time \(when: every 30d\); it last was .*; it next is ")
         self.assertIn("fine", one.run("doctor", "fime", status=fleet.NOT_FOUND).stderr)
         one.run("doctor", "--since", "in 1h", status=fleet.USAGE)
 
     def test_a_failure_is_traced_to_its_change_and_to_what_waits_for_it(self):
         one = self.fleet.first_node()
-        self.apply(one, "  a: {every: 30d, shell: 'true'}\n  b: {after: a, shell: 'true'}\n  c: {after: b, shell: 'true'}\n")
+        self.apply(one, "  a: {every: 30d, shell: 'true'}\n  b: {after: a, shell: 'true'}\n  c: {after: b, shell: 'true'}\n"
+                   "  also-timed: {after: a, every: 30d, shell: 'true'}\n")
         one.run("run", "a", "--wait")
         one.run("set", "a", "--shell", r"echo first; printf 'no \033[2Jtape\n'; no-such-command 2>&-")
         for _ in range(2):
@@ -110,6 +111,7 @@ class Jobs(Case):
                                 r"^b did not fire: it runs after a ends ok, and that ended as failed",
                                 r"^c did not fire: it runs after b")
         self.assertEqual((a["kind"], a["needs_person"], a["last_line"]), ("failed", True, "no \x1b[2Jtape"))
+        self.assertNotIn("also-timed", self.read(one))
         self.assertRegex(b["command"], r"^katydid doctor a ")
         self.assertIn("    > no \\x1b[2Jtape\n", self.read(one, "a"))
         one.run("set", "a", "--shell", "true")
@@ -135,6 +137,31 @@ class Jobs(Case):
         self.assertEqual([finding["needs_person"] for finding in found], [False, True, False, False, True, False])
         self.assertFalse(one.ask("show", "resting")["paused"])  # the command has worked
         self.wait_for(one, r"^the log of loud .* has \S+ KiB of 106.*: the output limit was lower then", job=["loud"])
+        for job in ("resting", "nowhere", "dark", "gives-up", "loud"):
+            one.run("rm", job)
+        self.check_what_is_no_failure_of_a_command(one)
+
+    def check_what_is_no_failure_of_a_command(self, one):
+        self.apply(one, """
+  first: {every: 30d, shell: 'true'}
+  second: {after: first, shell: 'true'}
+  orphan: {after: frist, shell: 'true'}
+  hasty: {every: 1s, busy: replace, shell: 'sleep 600'}
+  hung: {every: 30d, shell: 'sleep 600'}
+  halves: {every: 30d, spread: shards 2, shell: 'test $KATYDID_SHARD = 0'}
+  hopeless: {every: 30d, retry: {times: 1, delay: 2s}, shell: 'false'}
+""")
+        one.run("pause", "first")
+        for job in ("hung", "halves"):
+            one.run("run", job)
+        one.run("run", "hopeless", "--wait", status=fleet.FAILED)
+        found = self.wait_for(one, r"^second does not fire: it runs after first, and that is paused",
+                              r"^orphan does not fire: it runs after frist, and there is no such job",
+                              r"^hasty was cancelled .*--busy replace", r"^halves failed .* in shard 2/2 on one: exit 1",
+                              r"^hopeless failed")
+        self.assertEqual([finding["needs_person"] for finding in found], [False, True, False, True, True])
+        self.assertNotIn("hopeless was", self.read(one))  # late
+        self.wait_for(one, r"^the log of hung .* has no end yet: the run has been going on for", job=["hung"])
 
     def test_each_wait_is_named(self):
         one, gate = self.fleet.node("one"), self.fleet.path("gate")
@@ -208,11 +235,19 @@ class Machine(Case):
             absent, _ = self.wait_for(one, r"^the agent does not run", r"^another program has port 5289")
         self.assertRegex(self.read(one), r"well: disk .*\nnot looked at: jobs and the other nodes")
         self.assertEqual(absent["command"], f"katydid agent --dir {one.directory}")
+        os.symlink(one.directory, self.fleet.path("$odd"))
+        one.directory = self.fleet.path("$odd")
+        self.assertIn(f"$ katydid agent --dir '{one.directory}'\n", self.read(one))
 
-    def test_a_clock_that_is_off(self):
-        one, _ = self.two_nodes(KATYDID_CLOCK_OFFSET_MS="-20000")
+    def test_a_clock_that_is_off_and_what_only_another_node_knows(self):
+        one, two = self.two_nodes(KATYDID_CLOCK_OFFSET_MS="-20000")
         self.assertEqual(self.wait_for(one, r"^the clock of two is 20\S* behind this one")["on"], "two")
         self.assertIn("UDP and TCP from here to 1 node", self.doctor(one)["well"])
+        one.add("blind", "--file", "/no/such/file", "--node", "two", "--", "true")
+        self.wait_for(one, r"^blind does not fire: another node says: waits for /no/such/file[^`]*$", job=["blind"])
+        self.assertNotIn("not due", self.read(one, "blind"))
+        two.run("drain")
+        self.assertEqual(self.wait_for(one, r"^two takes no work: it was drained")["on"], "two")
 
     def on_small_disk(self, size):
         one = self.fleet.node("one")
@@ -363,6 +398,20 @@ class Ports(Case):
         self.fleet.network.unplug(two.index)
         found = self.wait_for(one, r"^two has been away .* silent by UDP and TCP", seconds=90)
         self.assertEqual(found["command"], "ping -c 3 192.0.2.2")
+
+    def test_a_cable_that_is_pulled_and_put_back(self):
+        one, _ = self.two_nodes()
+        three = self.fleet.join("three", one)
+        one.add("tick", "--every", "1s", "--", "true")
+        one.add("there", "--every", "1s", "--node", "three", "--", "true")
+        fleet.wait_until(lambda: one.ended("there", "ok") and three.ended("tick", "ok"), 60, "they run")
+        self.fleet.network.unplug(three.index)
+        self.wait_for(one, r"^there may not have started at .*: it was given to three, which has been away since", seconds=90)
+        self.assertEqual(self.wait_for(three, r"^no other node answers this one", seconds=150)["command"], "ip address")
+        for node in (one, three):
+            node.run("set", "tick", "--note", node.name)
+        self.fleet.network.plug(three.index)
+        self.wait_for(one, r"^tick ran more than once for \d+ due times", r"^tick was changed in two places", seconds=90)
 
 
 if __name__ == "__main__":

@@ -11,18 +11,11 @@
 #include "node/cli/doctor/job_check.h"
 #include "node/cli/doctor/member_check.h"
 #include "node/cli/job/wording.h"
-#include "node/core/api/problems.h"
 #include "node/io/clock.h"
 
 enum { DAY_MS = 24 * 3600 * 1000 };
 
 // ---- what `status` says ----
-
-struct said {
-    char fleet[NAME_ROOM];
-    const char *problems[PROBLEMS_COUNT_MAX];
-    size_t count;
-};
 
 // The agent's problems are sentences (node/core/api/problems.c), known here by their words. What they advise
 // beyond a look, like expelling, stays in the sentence with its condition.
@@ -39,6 +32,7 @@ static const struct {
     {"time zone data ", "zone", NULL},
     {"the clock is not trusted", "clock", "katydid clock"},
     {" is not confined", "confinement", "katydid status --node"},
+    {"no other node answers", "port", "ip address"},
     {" operator ", "key", "katydid key list"},
     {"the root key ", "key", "katydid key list"},
     {"", "node", "katydid members"},
@@ -79,46 +73,26 @@ static void tell_problem(struct checkup *checkup, const char *problem)
 }
 
 // Those of jobs come last, so where the last one is of none, more of the fleet may have had no place.
-static void tell_problems(struct checkup *checkup, const struct said *said)
+static void tell_problems(struct checkup *checkup)
 {
-    const size_t listed = MIN_OF(said->count, (size_t)PROBLEMS_COUNT_MAX - 1);
+    const size_t listed = MIN_OF(checkup->problem_count, (size_t)PROBLEMS_COUNT_MAX - 1);
     for (size_t i = 0; i < listed; i++)
-        if (!is_of_job(said->problems[i]))
-            tell_problem(checkup, said->problems[i]);
-    if (said->count > listed && !is_of_job(said->problems[listed - 1]))
+        if (!is_of_job(checkup->problems[i]))
+            tell_problem(checkup, checkup->problems[i]);
+    if (checkup->problem_count > listed && !is_of_job(checkup->problems[listed - 1]))
         report_unseen(&checkup->report, "problems that `katydid status` has no room for");
 }
 
-// What only the owner of a job knows of it, `status` has asked for.
-static void tell_job_problems(struct checkup *checkup, const struct said *said)
-{
-    char name[NAME_JOB_ROOM], job[NAME_JOB_ROOM], namespace_name[NAME_ROOM], short_name[NAME_ROOM];
-    for (size_t i = 0; i < said->count; i++) {
-        const char *problem = said->problems[i];
-        if (!wording_begins(problem, "job ") || !strstr(problem, ": another node says: "))
-            continue;
-        snprintf(name, sizeof name, "%.*s", (int)strcspn(problem + 4, ":"), problem + 4);
-        if (!name_split_job(name, namespace_name, short_name))
-            continue;
-        name_join_job(namespace_name, short_name, job);
-        if ((checkup->job && strcmp(checkup->job, job) != 0) || report_count_needs(&checkup->report, job))
-            continue;
-        report_add(&checkup->report,
-                   &(struct report_finding){.kind = "not_fired", .needs_person = true, .job = job}, "%s",
-                   problem);
-        report_command(&checkup->report, "katydid why %s", name);
-    }
-}
-
-static bool ask_status(struct checkup *checkup, struct said *said)
+static bool ask_status(struct checkup *checkup)
 {
     struct control_reply reply;
     if (!client_find(&checkup->client, &(struct control_request){.kind = CONTROL_STATUS},
                      CONTROL_REPLY_STATUS, &reply))
         return false;
-    snprintf(said->fleet, sizeof said->fleet, "%s", reply.is.status.fleet_name);
-    for (; said->count < MIN_OF(reply.is.status.problem_count, COUNT_OF(said->problems)); said->count++)
-        said->problems[said->count] = checkup_keep(checkup, reply.is.status.problems[said->count]);
+    checkup->fleet = checkup_keep(checkup, reply.is.status.fleet_name);
+    checkup->problem_count = MIN_OF(reply.is.status.problem_count, COUNT_OF(checkup->problems));
+    for (size_t i = 0; i < checkup->problem_count; i++)
+        checkup->problems[i] = checkup_keep(checkup, reply.is.status.problems[i]);
     if (reply.is.status.drained) {
         report_add(&checkup->report, &(struct report_finding){.kind = "node"},
                    "this node was drained, and takes no work until it is told to");
@@ -130,14 +104,13 @@ static bool ask_status(struct checkup *checkup, struct said *said)
 // ---- the visit ----
 
 // Machines first: their trouble is often the cause of that of jobs.
-static int ask_agent(struct checkup *checkup, const struct command_line *line, struct said *said)
+static int ask_agent(struct checkup *checkup, const struct command_line *line)
 {
     report_well(&checkup->report, "the agent");
-    tell_problems(checkup, said);
+    tell_problems(checkup);
     checkup_ask_members(checkup);
     member_check_all(checkup);
     int status = job_check_all(checkup, line);
-    tell_job_problems(checkup, said);
     checkup_tell_unreachable(checkup);
     if (!checkup->is_mute)
         return status;
@@ -155,7 +128,7 @@ static int refuse(const struct command_line *line)
     return status == COMMAND_DONE ? print_failure("the agent started a moment ago; try again") : status;
 }
 
-static int visit(struct checkup *checkup, const struct command_line *line, struct said *said)
+static int visit(struct checkup *checkup, const struct command_line *line)
 {
     struct pin pin;
     char *directory = place_agent(line);
@@ -165,9 +138,9 @@ static int visit(struct checkup *checkup, const struct command_line *line, struc
         return refuse(line);
     if (!is_open)
         host_check_absent(checkup);
-    else if (!host_check_stopped(checkup) && !(answers = ask_status(checkup, said)))
+    else if (!host_check_stopped(checkup) && !(answers = ask_status(checkup)))
         host_check_mute(checkup);
-    int status = answers ? ask_agent(checkup, line, said) : COMMAND_DONE;
+    int status = answers ? ask_agent(checkup, line) : COMMAND_DONE;
     if (!answers)
         report_unseen(&checkup->report,
                       "jobs and the other nodes (`katydid doctor` on one of them does that)");
@@ -192,17 +165,17 @@ static int read_options(const struct command_line *line, struct checkup *checkup
 int commands_doctor(const struct command_line *line)
 {
     struct checkup checkup = {.report.directory = command_line_find(line, "dir"),
+                              .fleet = "this machine",
                               .zone = zone_file_local(),
                               .now_ms = clock_wall_ms()};
-    struct said said = {.fleet = "this machine"};
     char job[NAME_JOB_ROOM];
     int status = read_options(line, &checkup, job);
     if (status == COMMAND_DONE)
-        status = visit(&checkup, line, &said);
+        status = visit(&checkup, line);
     if (status == COMMAND_DONE && command_line_has(line, "json"))
         report_print_document(&checkup.report, checkup.since_ms);
     else if (status == COMMAND_DONE)
-        report_print(&checkup.report, checkup.job ? name_short_job(job) : said.fleet,
+        report_print(&checkup.report, checkup.job ? name_short_job(job) : checkup.fleet,
                      checkup_time(&checkup, checkup.since_ms / 60000 * 60000).text);
     if (status == COMMAND_DONE && report_count_needs(&checkup.report, NULL))
         status = COMMAND_FAILED;

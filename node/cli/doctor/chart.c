@@ -5,13 +5,28 @@
 
 #include "crdt/stamp.h"
 #include "node/cli/agent/last_run.h"
+#include "node/cli/job/wording.h"
 #include "node/core/calendar/instant.h"
 
-// Patterns that fit many jobs wait for none of them.
-static void take_upstreams(struct chart *chart, struct checkup *checkup,
-                           const struct definition_trigger *trigger)
+// What only the owner of a job knows of it, `status` has asked for.
+static const char *problem_of(struct checkup *checkup, const struct job_view *view)
 {
-    if (trigger->kind != DEFINITION_AFTER || trigger->outcome != DEFINITION_OUTCOME_OK)
+    char start[NAME_JOB_ROOM + 32];
+    const int size = snprintf(start, sizeof start, "job %s: ", name_short_job(view->job));
+    for (size_t i = 0; !view->row->problem[0] && i < checkup->problem_count; i++) {
+        const char *problem = checkup->problems[i];
+        if (wording_begins(problem, start) && wording_begins(problem + size, "another node says: "))
+            return problem + size;
+    }
+    return view->row->problem;
+}
+
+// A job that has other ways to become due waits for nobody; a pattern that fits many jobs is such a way.
+static void take_upstreams(struct chart *chart, struct checkup *checkup, const struct definition *definition)
+{
+    const struct definition_trigger *trigger = definition->triggers;
+    if (definition->trigger_count != 1 || trigger->kind != DEFINITION_AFTER ||
+        trigger->outcome != DEFINITION_OUTCOME_OK || (trigger->job_count > 1 && !trigger->all))
         return;
     for (size_t i = 0; i < trigger->job_count; i++)
         if (!strpbrk(trigger->jobs[i], "*?["))
@@ -26,10 +41,15 @@ void chart_init(struct chart *chart, struct checkup *checkup, const struct job_v
     *chart = (struct chart){
         .job = job,
         .name = name_short_job(job),
-        .problem = checkup_keep_sentence(checkup, view->row->problem),
+        .problem = checkup_keep_sentence(checkup, problem_of(checkup, view)),
+        .when = checkup_keep(checkup, view->row->when),
         .is_paused = view->row->paused,
         .is_wrong = last_run_is_wrong(view->row) && !view->row->paused,
+        .is_each = definition->spread == DEFINITION_SPREAD_ALL,
         .is_spread = definition->spread == DEFINITION_SPREAD_ALL || definition->parts.kind,
+        .replaces = definition->busy == DEFINITION_BUSY_REPLACE,
+        .has_conflict = view->row->conflict_total > 0,
+        .next_ms = view->row->next_ms,
         .last_status = view->row->last_status,
         .last_due_ms = view->row->last_due_ms,
         .version = definition->version,
@@ -37,8 +57,7 @@ void chart_init(struct chart *chart, struct checkup *checkup, const struct job_v
             definition->output_limit_bytes ? definition->output_limit_bytes : LIMIT_OUTPUT_SIZE_DEFAULT,
         .changed_ms = stamp_wall_ms(definition->stamp),
         .keep_runs = definition->keep_runs ? definition->keep_runs : DEFINITION_KEEP_RUNS_DEFAULT};
-    for (size_t i = 0; i < definition->trigger_count; i++)
-        take_upstreams(chart, checkup, &definition->triggers[i]);
+    take_upstreams(chart, checkup, definition);
 }
 
 void chart_deinit(struct chart *chart)
@@ -52,7 +71,9 @@ static void keep_row(struct chart *chart, struct checkup *checkup, struct contro
     row.job = chart->job;
     row.node = checkup_keep(checkup, row.node);
     row.reason = checkup_keep_sentence(checkup, row.reason);
-    row.owner = row.trigger_text = row.part_text = "";
+    row.owner = checkup_keep(checkup, row.owner);
+    row.part_text = checkup_keep(checkup, row.part_text);
+    row.trigger_text = "";
     *APPEND(chart->rows, chart->row_count, chart->row_capacity) = row;
 }
 
@@ -85,14 +106,16 @@ bool chart_is_of_interest(const struct chart *chart, const struct checkup *check
            (chart->is_wrong && row->last_due_ms >= chart->last_due_ms);
 }
 
-// A part may have to wait for the others, and a backfill is late by its nature.
+// A part may have to wait for the others, a backfill is late by its nature, and where all attempts failed
+// that is the news.
 int64_t chart_late_ms(const struct control_run *row, int64_t now_ms)
 {
     const int64_t start_ms = row->started_ms ? row->started_ms : row->status == LEDGER_OPEN ? now_ms : 0;
     const bool is_backfill =
         strstr(row->reason, "backfill") ||
         (!hash_is_zero(&row->cause) && row->claimed_ms > row->due_ms + CHART_LATE_MS && row->attempt == 1);
-    if (!row->has_run || row->is_part || row->count > 1 || is_backfill)
+    if (!row->has_run || row->is_part || row->count > 1 || is_backfill ||
+        (row->attempt > 1 && chart_has_failed(row->status)))
         return 0;
     return MAX_OF(start_ms - row->due_ms - (int64_t)row->jitter_ms, 0);
 }

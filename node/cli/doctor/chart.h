@@ -15,18 +15,24 @@ enum {
 struct chart {
     const char *job, *name; // "namespace/name", and as people type it
     const char *problem;    // as the agent says; "": none
+    const char *when;       // it is due, in words
     bool is_paused;
-    bool is_wrong;  // its last due time, as `status` judges it
-    bool is_spread; // a due time runs on several nodes
+    bool is_wrong;     // its last due time, as `status` judges it
+    bool is_each;      // each node sees to it itself
+    bool is_spread;    // a due time runs on several nodes
+    bool replaces;     // its run that goes on, when it is due again
+    bool has_conflict; // another version was written at the same time
     enum ledger_status last_status;
-    int64_t last_due_ms;
+    int64_t last_due_ms, next_ms;
     uint64_t version, output_limit_bytes;
     int64_t changed_ms; // when that version was signed
     uint32_t keep_runs;
-    const char **upstreams; // owned; jobs that have to end well for it to be due
+    const char **upstreams; // owned; jobs that all have to end well, or it is never due
     size_t upstream_count, upstream_capacity;
 
     const struct chart *blocker;     // one of the upstreams, which did not; NULL: none
+    const char *missing;             // one of them that is no job; NULL: none
+    const struct chart *resting;     // one of them that is paused; NULL: none
     const struct control_turn *turn; // of a run of it that waits in a queue; NULL: none
     size_t alike_count;              // other jobs with the same problem, which are told with this one
     bool is_told;                    // with another

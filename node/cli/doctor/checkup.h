@@ -8,6 +8,7 @@
 #include "node/cli/agent/client.h"
 #include "node/cli/doctor/report.h"
 #include "node/cli/job/zone_file.h"
+#include "node/core/api/problems.h"
 
 enum {
     CHECKUP_PATIENCE_MS = 20000, // then no further job is begun
@@ -21,9 +22,12 @@ struct checkup {
     const char *job;       // "namespace/name" of the one that was asked about; NULL: all
     struct zone_file zone; // in which times are shown: this machine's
     int64_t since_ms, now_ms;
-    uint64_t until_ms;              // by clock_now_ms()
-    bool is_mute;                   // the agent has let CHECKUP_SILENCE_MS pass
-    struct arena arena;             // texts that are kept until the end
+    uint64_t until_ms;                        // by clock_now_ms()
+    bool is_mute;                             // the agent has let CHECKUP_SILENCE_MS pass
+    struct arena arena;                       // texts that are kept until the end
+    const char *fleet;                        // its name
+    const char *problems[PROBLEMS_COUNT_MAX]; // as `status` has them
+    size_t problem_count;
     struct control_member *members; // owned; of what they point to name, address and version are kept
     size_t member_count, member_capacity;
     const char **unreachable; // owned; names of the nodes that could not be asked

@@ -63,6 +63,9 @@ static struct failures count_failures(const struct checkup *checkup, const struc
 static struct print_text describe_where(const struct chart *chart, const struct failures *failures)
 {
     const char *node = failures->newest->node, *also = NULL, *well = NULL;
+    // The others had other work to do, so that they went well says nothing of nodes.
+    if (wording_begins(failures->newest->part_text, "shard"))
+        return print_format(" in %s%s%s", failures->newest->part_text, node[0] ? " on " : "", node);
     for (const struct control_run *row = chart->rows; node[0] && row < chart->rows + chart->row_count;
          row++) {
         if (!row->node[0] || strcmp(row->node, node) == 0)
@@ -130,9 +133,27 @@ static void advise(struct checkup *checkup, const struct chart *chart, const str
         chart_advise_why(chart, checkup, row);
 }
 
+static void tell_cancelled(struct checkup *checkup, const struct chart *chart)
+{
+    const struct control_run *newest = NULL;
+    size_t count = 0;
+    for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++)
+        if (row->status == LEDGER_CANCELLED && !row->is_part && row->due_ms >= checkup->since_ms && !count++)
+            newest = row;
+    if (!newest)
+        return;
+    report_add(&checkup->report, &(struct report_finding){.kind = "failed", .job = chart->job},
+               "%s was cancelled %sat %s%s", chart->name,
+               count > 1 ? print_format("%zu times, last ", count).text : "",
+               checkup_time(checkup, newest->due_ms).text,
+               chart->replaces ? ": with `--busy replace` the next due time ends a run that goes on" : "");
+    chart_advise_why(chart, checkup, newest);
+}
+
 void fail_check_job(struct checkup *checkup, const struct chart *chart)
 {
     const struct control_run *row = find_newest(checkup, chart);
+    tell_cancelled(checkup, chart);
     if (!row)
         return;
     const struct failures failures = count_failures(checkup, chart, row);

@@ -14,14 +14,22 @@ bool fire_check_is_stuck(const struct chart *chart)
 {
     if (chart->is_paused)
         return streak_is_told(chart->problem);
-    return chart->blocker || (chart->problem[0] && !wording_begins(chart->problem, "blackout"));
+    return chart->blocker || chart->missing ||
+           (chart->problem[0] && !wording_begins(chart->problem, "blackout"));
+}
+
+// More came than it may run for (node/core/trigger); for the rest it fires.
+static bool is_overrun(const char *problem)
+{
+    return strstr(problem, " an hour: ") || strstr(problem, "; `katydid runs ");
 }
 
 // Machines that are away or unfit have findings of their own; what no machine can mend is the definition's.
 static void advise_problem(struct checkup *checkup, const struct chart *chart)
 {
     static const char *const OF_MEMBERS[] = {" is away",       " is drained",    " has a full disk",
-                                             " takes no work", " was not heard", "clock"};
+                                             " takes no work", " was not heard", "clock",
+                                             "this version"};
     const char *problem = chart->problem;
     bool is_of_members = false;
     for (size_t i = 0; i < COUNT_OF(OF_MEMBERS); i++)
@@ -30,6 +38,8 @@ static void advise_problem(struct checkup *checkup, const struct chart *chart)
         report_command(&checkup->report, "katydid resume %s", chart->name);
     else if (wording_begins(problem, "blackout"))
         report_command(&checkup->report, "katydid next %s", chart->name);
+    else if (is_overrun(problem))
+        report_command(&checkup->report, "katydid runs %s", chart->name);
     else if (strstr(problem, "tzdata"))
         host_check_advise_zones(checkup);
     else if (wording_begins(problem, JOBS_DENIED) && strstr(problem, "signer"))
@@ -80,12 +90,16 @@ static void tell_standing(struct checkup *checkup, const struct trust *trust, co
     if (chart->is_paused && !finding.needs_person) {
         tell_pause(checkup, trust, chart);
     } else if (chart->problem[0]) {
-        report_add(&checkup->report, &finding, "%s %s not fire: %s", chart->name,
+        report_add(&checkup->report, &finding, "%s %s not %sfire: %s", chart->name,
                    chart->alike_count
                        ? print_format("and %s do", print_count(chart->alike_count, "more job").text).text
                        : "does",
-                   chart->problem);
+                   is_overrun(chart->problem) ? "always " : "", chart->problem);
         advise_problem(checkup, chart);
+    } else if (chart->missing) {
+        report_add(&checkup->report, &finding, "%s does not fire: it runs after %s, and there is no such job",
+                   chart->name, chart->missing);
+        report_command(&checkup->report, "katydid edit %s", chart->name);
     } else if (blocker) {
         report_add(&checkup->report, &finding, "%s did not fire: it runs after %s ends ok, and that %s",
                    chart->name, blocker->name,
@@ -95,6 +109,10 @@ static void tell_standing(struct checkup *checkup, const struct trust *trust, co
                              .text
                        : "does not fire either");
         report_command(&checkup->report, "katydid doctor %s", blocker->name);
+    } else if (chart->resting) {
+        report_add(&checkup->report, &finding, "%s does not fire: it runs after %s, and that is paused",
+                   chart->name, chart->resting->name);
+        report_command(&checkup->report, "katydid doctor %s", chart->resting->name);
     }
 }
 
@@ -139,7 +157,8 @@ static struct print_text explain_busy(const struct checkup *checkup, const struc
 }
 
 // "": its reason says it best.
-static struct print_text explain(const struct control_run *row, enum hindrance hindrance)
+static struct print_text explain(const struct chart *chart, const struct control_run *row,
+                                 enum hindrance hindrance)
 {
     const char *given_up = strstr(row->reason, " had claimed it and gave it up");
     struct print_text text = {""};
@@ -150,6 +169,8 @@ static struct print_text explain(const struct control_run *row, enum hindrance h
                             (int)(given_up - row->reason), row->reason);
     else if (hindrance == DENIED && row->node[0])
         text = print_format("on %s, %s", row->node, row->reason);
+    else if (hindrance == SKIPPED && chart->is_each && row->owner[0])
+        text = print_format("on %s, %s", row->owner, row->reason);
     name_trim(text.text);
     return text;
 }
@@ -164,7 +185,7 @@ static void tell_tally(struct checkup *checkup, const struct chart *chart, enum 
                                            .needs_person = chart->is_wrong &&
                                                            chart->last_status == row->status &&
                                                            row->last_due_ms >= chart->last_due_ms};
-    const struct print_text cause = running ? explain_busy(checkup, running) : explain(row, hindrance);
+    const struct print_text cause = running ? explain_busy(checkup, running) : explain(chart, row, hindrance);
     report_add(&checkup->report, &finding, "%s did not fire %sat %s: %s", chart->name,
                tally.count > 1 ? print_format("%llu times, last ", (unsigned long long)tally.count).text : "",
                checkup_time(checkup, row->last_due_ms).text, cause.text[0] ? cause.text : row->reason);

@@ -160,7 +160,7 @@ void host_check_disk(struct checkup *checkup)
                    room_bytes ? print_format("only %s", print_size(room_bytes).text).text : "no room");
         host_check_advise_disk(checkup);
     } else {
-        report_well(&checkup->report, "disk (%s free)", print_size(room_bytes).text);
+        report_well(&checkup->report, "disk here (%s free)", print_size(room_bytes).text);
     }
 }
 

@@ -43,6 +43,17 @@ static struct chart *find(const struct ward *ward, const char *job)
 
 // ---- screening ----
 
+static void find_absent_upstreams(const struct ward *ward, struct chart *chart)
+{
+    for (size_t i = 0; i < chart->upstream_count; i++) {
+        const struct chart *upstream = find(ward, chart->upstreams[i]);
+        if (!upstream)
+            chart->missing = name_short_job(chart->upstreams[i]);
+        else if (upstream->is_paused)
+            chart->resting = upstream;
+    }
+}
+
 // True: it has one now, and had none.
 static bool find_blocker(const struct ward *ward, struct chart *chart)
 {
@@ -60,6 +71,8 @@ static void find_blockers(const struct ward *ward)
 {
     const int depth_max = 16; // of a chain of jobs
     bool has_more = true;
+    for (size_t i = 0; i < ward->count; i++)
+        find_absent_upstreams(ward, &ward->charts[i]);
     for (int depth = 0; has_more && depth < depth_max; depth++) {
         has_more = false;
         for (size_t i = 0; i < ward->count; i++)
@@ -95,7 +108,8 @@ static void screen_runs(struct ward *ward, bool failed)
         const struct control_run *row = &reply.is.run;
         struct chart *chart = find(ward, row->job);
         if (chart)
-            chart->is_suspect |= chart_has_failed(row->status) || chart_has_not_fired(row->status) ||
+            chart->is_suspect |= (row->status != LEDGER_OK && row->status != LEDGER_OPEN) ||
+                                 row->duplicate_count ||
                                  chart_late_ms(row, checkup->now_ms) >= CHART_LATE_MS ||
                                  (!row->part_count && row->output_bytes > chart->output_limit_bytes);
         if (!row->is_part && ++count == RUN_COUNT_MAX)
@@ -112,9 +126,9 @@ static enum urgency urgency_of(const struct chart *chart)
 {
     if (chart->is_wrong || fire_check_is_stuck(chart))
         return chart->blocker ? FOLLOWS_ANOTHER : NEEDS_PERSON;
-    if (chart->is_paused || chart->problem[0])
+    if (chart->is_paused || chart->problem[0] || chart->resting)
         return RESTS;
-    return chart->is_suspect || chart->turn ? HAD_TROUBLE : WELL;
+    return chart->is_suspect || chart->turn || chart->has_conflict ? HAD_TROUBLE : WELL;
 }
 
 // Its owner may know more than those who keep its runs.
@@ -126,6 +140,29 @@ static void tell_wrong(struct checkup *checkup, const struct chart *chart)
                "%s ended as %s at %s", chart->name, ledger_status_text(chart->last_status),
                checkup_time(checkup, chart->last_due_ms).text);
     report_command(&checkup->report, "katydid why %s", chart->name);
+}
+
+// What a split leaves behind.
+static void tell_doubles(struct checkup *checkup, const struct chart *chart)
+{
+    const struct report_finding finding = {.kind = "double", .job = chart->job};
+    const struct control_run *newest = NULL;
+    size_t count = 0;
+    for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++)
+        if (row->duplicate_count && row->due_ms >= checkup->since_ms && !count++)
+            newest = row;
+    if (newest) {
+        report_add(&checkup->report, &finding,
+                   "%s ran more than once for %s, last for %s: nodes that do not hear each other each run it",
+                   chart->name, print_count(count, "due time").text,
+                   checkup_time(checkup, newest->due_ms).text);
+        report_command(&checkup->report, "katydid runs %s --duplicates", chart->name);
+    }
+    if (chart->has_conflict) {
+        report_add(&checkup->report, &finding,
+                   "%s was changed in two places at once, and only one of the changes holds", chart->name);
+        report_command(&checkup->report, "katydid show %s", chart->name);
+    }
 }
 
 // False: nothing was found.
@@ -140,6 +177,7 @@ static bool look_into(struct ward *ward, struct chart *chart)
         tell_wrong(checkup, chart);
     late_check_job(checkup, chart);
     log_check_job(checkup, chart);
+    tell_doubles(checkup, chart);
     return checkup->report.count > before;
 }
 
@@ -203,25 +241,31 @@ static void look_into_fleet(struct ward *ward)
                     print_count(ward->count, "job").text);
 }
 
+static void tell_not_due(struct checkup *checkup, const struct chart *chart)
+{
+    struct print_text last = {""}, next = {""};
+    if (chart->row_count)
+        last = print_format("; it last was %s", checkup_time(checkup, chart->rows[0].last_due_ms).text);
+    if (chart->next_ms)
+        next = print_format("; it next is %s", checkup_time(checkup, chart->next_ms).text);
+    report_add(&checkup->report, &(struct report_finding){.kind = "not_fired", .job = chart->job},
+               "%s did not fire, for it was not due in that time (when: %s)%s%s", chart->name, chart->when,
+               last.text, next.text);
+    report_command(&checkup->report, "katydid show %s", chart->name);
+}
+
 static void tell_sum(struct checkup *checkup, const struct chart *chart)
 {
-    size_t count = 0, ended = 0;
+    size_t count = 0, due_count = 0;
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
         bool counts = !row->is_part && row->last_due_ms >= checkup->since_ms;
-        ended += counts;
+        due_count += counts;
         count += counts && row->status == LEDGER_OK && chart_late_ms(row, checkup->now_ms) < CHART_LATE_MS;
     }
     if (count)
         report_well(&checkup->report, "%s ok and on time", print_count(count, "run").text);
-    if (ended || chart->is_wrong || chart->is_paused || chart->problem[0] || chart->blocker)
-        return;
-    report_add(
-        &checkup->report, &(struct report_finding){.kind = "not_fired", .job = chart->job},
-        "%s did not fire, for it was not due in that time%s", chart->name,
-        chart->row_count
-            ? print_format("; it last was %s", checkup_time(checkup, chart->rows[0].last_due_ms).text).text
-            : "");
-    report_command(&checkup->report, "katydid show %s", chart->name);
+    if (!due_count && (urgency_of(chart) == HAD_TROUBLE || urgency_of(chart) == WELL))
+        tell_not_due(checkup, chart);
 }
 
 static int look_into_one(struct ward *ward)

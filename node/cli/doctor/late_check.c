@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "node/cli/output/turn.h"
-#include "node/core/api/problems.h"
 
 enum {
     STORY_AROUND_MS = 100 * 1000, // `why` tells at least so much around the instant it is asked for
@@ -90,8 +89,6 @@ static struct print_text find_cause(struct checkup *checkup, const struct chart 
                                     const struct control_run *row)
 {
     struct cause best = {.rank = COUNT_OF(CAUSES)};
-    if (!row->started_ms && row->node[0] && checkup_is_away(checkup, row->node))
-        return print_format("it was given to %s, which is away", row->node);
     if (follows_its_own_run(chart, row))
         return print_format("it waited for its own run before to end");
     read_story(checkup, row, row->due_ms, &best);
@@ -128,10 +125,10 @@ static void tell_late(struct checkup *checkup, const struct chart *chart, const 
     const int64_t late_ms = chart_late_ms(row, checkup->now_ms);
     const struct print_text span = print_duration((late_ms + 500) / 1000 * 1000),
                             due = checkup_time(checkup, row->due_ms);
-    char *head =
-        !row->started_ms ? print_new("%s is %s late at %s", chart->name, span.text, due.text)
-        : count > 1 ? print_new("%s was late %zu times, by %s at %s", chart->name, count, span.text, due.text)
-                    : print_new("%s was %s late at %s", chart->name, span.text, due.text);
+    char *head = !row->started_ms ? print_new("%s is %s late at %s", chart->name, span.text, due.text)
+                 : count > 1      ? print_new("%s was late %zu times, most by %s at %s", chart->name, count,
+                                              span.text, due.text)
+                                  : print_new("%s was %s late at %s", chart->name, span.text, due.text);
     if ((int64_t)row->usage.waited_ms * 2 >= late_ms) {
         tell_queued(checkup, chart, row, head);
     } else {
@@ -141,6 +138,15 @@ static void tell_late(struct checkup *checkup, const struct chart *chart, const 
         chart_advise_why(chart, checkup, row);
     }
     free(head);
+}
+
+// Behind a cut it may well have started in time.
+static void tell_unheard(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
+{
+    report_add(&checkup->report, &(struct report_finding){.kind = "late", .job = chart->job},
+               "%s may not have started at %s: it was given to %s, which has been away since", chart->name,
+               checkup_time(checkup, row->due_ms).text, row->node);
+    chart_advise_why(chart, checkup, row);
 }
 
 static void tell_waiting(struct checkup *checkup, const struct chart *chart)
@@ -166,18 +172,24 @@ static void tell_jitter(struct checkup *checkup, const struct chart *chart)
 
 void late_check_job(struct checkup *checkup, const struct chart *chart)
 {
-    const struct control_run *worst = NULL;
+    const struct control_run *worst = NULL, *unheard = NULL;
     size_t count = 0;
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
         const int64_t late_ms = chart_late_ms(row, checkup->now_ms);
         if (late_ms < CHART_LATE_MS || row->due_ms < checkup->since_ms ||
             (chart->turn && row->status == LEDGER_OPEN))
             continue;
+        if (!row->started_ms && row->node[0] && checkup_is_away(checkup, row->node)) {
+            unheard = row;
+            continue;
+        }
         count++;
         worst = !worst || late_ms > chart_late_ms(worst, checkup->now_ms) ? row : worst;
     }
     if (chart->turn)
         tell_waiting(checkup, chart);
+    if (unheard)
+        tell_unheard(checkup, chart, unheard);
     if (worst)
         tell_late(checkup, chart, worst, count);
     tell_jitter(checkup, chart);

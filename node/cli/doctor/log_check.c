@@ -95,9 +95,21 @@ static void check_copies(struct checkup *checkup, const struct chart *chart, con
     report_command(&checkup->report, "katydid owner %s", chart->name);
 }
 
+// Only who asks about the job is told: it is no trouble.
+static void tell_running(struct checkup *checkup, const struct chart *chart)
+{
+    const struct control_run *row = chart->rows;
+    if (checkup->job && chart->row_count && row->status == LEDGER_OPEN && row->started_ms && !row->part_count)
+        tell_gap(checkup, chart, row,
+                 print_format("has no end yet: the run has been going on for %s, on %s",
+                              print_duration(MAX_OF(checkup->now_ms - row->started_ms, 0)).text, row->node)
+                     .text);
+}
+
 void log_check_job(struct checkup *checkup, const struct chart *chart)
 {
     const struct control_run *row = choose(checkup, chart);
+    tell_running(checkup, chart);
     if (!row)
         return;
     if (row->status == LEDGER_LOST)

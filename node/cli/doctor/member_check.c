@@ -6,6 +6,7 @@
 
 #include "node/cli/agent/call.h"
 #include "node/cli/doctor/host_check.h"
+#include "node/cli/job/wording.h"
 
 enum { CLOCK_APART_MS = 2000 }; // from the middle of all
 
@@ -262,7 +263,7 @@ static void check_versions(struct checkup *checkup)
     const struct report_finding finding = {.kind = "version"};
     if (strcmp(own, KATYDID_VERSION) != 0) {
         report_add(&checkup->report, &finding,
-                   "the agent is version %s and this program %s; this lets it take the agent's place:", own,
+                   "the agent is version %s, this program is %s; to put this one in its place:", own,
                    KATYDID_VERSION);
         report_command(&checkup->report, "katydid restart");
     }
@@ -298,6 +299,33 @@ static void check_zones(struct checkup *checkup)
         report_well(&checkup->report, "time zones");
 }
 
+static bool is_unfit(const struct checkup *checkup, const struct control_member *member)
+{
+    const struct print_text start = print_format("node %s cannot see to all jobs", member->name);
+    for (size_t i = 0; i < checkup->problem_count; i++)
+        if (wording_begins(checkup->problems[i], start.text))
+            return true;
+    return false;
+}
+
+// Of this node, and of those that cannot work, `status` has told.
+static void check_drained(struct checkup *checkup)
+{
+    struct report_finding finding = {.kind = "node"};
+    size_t count = 0;
+    for (size_t i = 0; i < checkup->member_count; i++) {
+        const struct control_member *member = &checkup->members[i];
+        if (member->self || !is_here(member) || !member->version[0] || member->takes_work ||
+            is_unfit(checkup, member) || count++ >= CHECKUP_NAMED_MAX)
+            continue;
+        finding.on = member->name;
+        report_add(&checkup->report, &finding, "%s takes no work: it was drained, or has only just started",
+                   member->name);
+        report_command(&checkup->report, "katydid doctor");
+    }
+    tell_rest(checkup, finding, count, "nodes take no work");
+}
+
 // Of this node `status` has told, with the reason.
 static void check_confinement(struct checkup *checkup)
 {
@@ -327,6 +355,7 @@ void member_check_all(struct checkup *checkup)
         return;
     check_ports(checkup);
     check_unheard(checkup);
+    check_drained(checkup);
     check_clocks(checkup);
     check_versions(checkup);
     check_zones(checkup);

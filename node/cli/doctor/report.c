@@ -104,19 +104,16 @@ static size_t width(void)
     return MIN_OF(terminal_columns(stdout), (size_t)WIDTH);
 }
 
-static void print_wrapped(const char *text, size_t column)
+static void print_wrapped(const char *text, size_t column, size_t indent)
 {
-    wrap_print(text, (struct wrap){column, 2, width()}, stdout);
+    wrap_print(text, (struct wrap){column, indent, width()}, stdout);
     putchar('\n');
 }
 
 static void print_quote(const char *quote)
 {
-    const size_t room = MAX_OF(width(), (size_t)20) - strlen("    > ...");
-    char *harmless = terminal_escape_text(quote);
-    size_t size = terminal_fitting_size(harmless, room);
-    printf("    > %.*s%s\n", (int)size, harmless, harmless[size] ? "..." : "");
-    free(harmless);
+    fputs("    > ", stdout);
+    print_wrapped(quote, 6, 6);
 }
 
 // A command is never broken, and where it is typed is a comment to the shell.
@@ -125,7 +122,7 @@ static void print_entry(const struct report_entry *entry)
     enum terminal_colour colour =
         entry->needs_person && terminal_has_colour(stdout) ? TERMINAL_RED : TERMINAL_PLAIN;
     printf("%s%c%s ", terminal_start(colour), entry->needs_person ? '!' : '-', terminal_reset(colour));
-    print_wrapped(entry->text, 2);
+    print_wrapped(entry->text, 2, 2);
     if (entry->quote[0])
         print_quote(entry->quote);
     print_line("    $ %s%s%s", entry->command, entry->on[0] ? "   # on " : "", entry->on);
@@ -149,7 +146,7 @@ static void print_texts(const char *title, const struct report_texts *texts)
         buffer_add_format(&line, "%s%s", i ? "; " : title, texts->items[i]);
     buffer_add_u8(&line, 0);
     if (texts->count)
-        print_wrapped((const char *)line.data, 0);
+        print_wrapped((const char *)line.data, 0, 2);
     buffer_deinit(&line);
 }
 
@@ -158,7 +155,7 @@ void report_print(const struct report *report, const char *subject, const char *
     const size_t needs = report_count_needs(report, NULL);
     char *head = print_new("%s, since %s: %s need%s you", subject, since,
                            needs ? print_count(needs, "thing").text : "nothing", needs > 1 ? "" : "s");
-    print_wrapped(head, 0);
+    print_wrapped(head, 0, 2);
     free(head);
     print_entries(report, true);
     print_entries(report, false);
