@@ -13,6 +13,7 @@ import served
 import story
 
 TOOLS = os.path.join(fleet.ROOT, "tools", "prometheus")
+os.environ["PATH"] += f":{fleet.ROOT}/build/unpacked/usr/bin"  # where tools/install-packages puts Prometheus
 
 
 def read(*path):
