@@ -5,6 +5,7 @@ import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { ask, queryOf, stream } from "./api.js";
 
 const RETRY_MS_MIN = 500, RETRY_MS_MAX = 5000;
+const BEGIN_MS_MAX = 500; // a proxy may hold a stream back
 const SILENCE_MS_MAX = 45000; // the node sends heartbeats
 const GAP_MS_MIN = 250; // between two askings of one question, in the long run
 const GAP_MS_PER_NODE = 15; // many questions are passed on to every node
@@ -13,6 +14,7 @@ const REST_FACTOR = 10; // a question keeps the node busy for a tenth of the tim
 
 const listeners = new Set();
 let lostMs = 0; // since when there is no stream; 0: there is one, or the first is being opened
+let isBegun = false; // what is asked before the stream is open has to be asked again, so the first questions wait for it
 let aheadMs = 0, gapMs = GAP_MS_MIN;
 
 // listener(name, data) hears each event, and "open" and "lost" of the stream: what happened between is not told.
@@ -22,6 +24,11 @@ export function listen(listener) {
 }
 
 const tell = (name, data) => listeners.forEach((listener) => listener(name, data));
+
+function begin() {
+    isBegun = true;
+    tell("open");
+}
 
 // The time by the node's clock, which the reader's need not share.
 export const nowMs = () => Date.now() + aheadMs;
@@ -54,7 +61,7 @@ export function connect() {
         const onHeard = () => after(SILENCE_MS_MAX, () => own.abort());
         const onOpen = () => {
             [lostMs, retryMs] = [0, RETRY_MS_MIN];
-            tell("open");
+            begin();
         };
         onHeard();
         await stream("/v1/events", {}, { signal: own.signal, onOpen, onHeard, onEvent: tell }).catch(() => {});
@@ -66,6 +73,7 @@ export function connect() {
     }
     document.addEventListener("visibilitychange", follow);
     follow();
+    setTimeout(() => isBegun || begin(), BEGIN_MS_MAX);
     return () => {
         document.removeEventListener("visibilitychange", follow);
         stop();
@@ -111,7 +119,7 @@ function paced(load, everyMs, signal) {
         if (waitMs > 0) timer = setTimeout(run, waitMs);
         else run();
     }
-    wish();
+    if (isBegun) wish();
     return wish;
 }
 

@@ -8,6 +8,8 @@ import { TurnTable } from "./rows.jsx";
 import { count, duration, number, size } from "./words.js";
 
 const JOB_COUNT = 20, TURN_COUNT = 20;
+export const TROUBLE_FIELDS = "node,name,state,isolated,takes_work,clock_trusted,silent_ms,copy_address";
+const LIST_FIELDS = `${TROUBLE_FIELDS},self,labels,version,clock_known,clock_offset_ms`;
 const DISKS = { full: "disk full", failed: "disk failed" };
 
 export function troubleOf(member) {
@@ -42,9 +44,9 @@ const loadOf = (counts) =>
 const MemberState = ({ member }) => <><State word={member.state} /> <span class={member.state === "alive" ? "state warn" : "quiet"}>{troubleOf(member)}</span></>;
 
 // The members, each with its `meter` if it has answered; and how the asking went.
-function useMembers(on) {
+function useMembers(on, more = "") {
     const fields = "node,answered,jobs_owned,running,waiting,storage,storage_bytes,disk_free_bytes";
-    const members = useAsk("/v1/members", {}, { on: kinds("member"), everyMs: 5000 });
+    const members = useAsk("/v1/members", { fields: `${LIST_FIELDS}${more}` }, { on: kinds("member"), everyMs: 5000 });
     const meters = useAsk("/v1/metrics", { without_jobs: true, fields }, { on, everyMs: 5000 });
     const meterOf = new Map(partsOf(meters.answer, "meter").filter(({ answered }) => answered).map((meter) => [meter.node, meter]));
     const all = partsOf(members.answer, "member").map((member) => ({ ...member, meter: member.state === "left" ? undefined : meterOf.get(member.name) }));
@@ -113,7 +115,7 @@ const roomOf = ({ capacity, used }) => capacity.map(({ name, amount }) => (
 ));
 
 function Node({ name, status }) {
-    const { all, members } = useMembers(kinds("member"));
+    const { all, members } = useMembers(kinds("member"), ",address,confined");
     const member = all.find((one) => one.name === name), isAlive = member?.state === "alive";
     const queues = useAsk(isAlive && "/v1/queue", { names: name, limit: TURN_COUNT }, { on: kinds("run"), everyMs: 3000 });
     const [queue] = partsOf(queues.answer, "queue");

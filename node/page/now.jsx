@@ -3,14 +3,13 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import { ask, partsOf } from "./api.js";
 import { Findings, useFindings } from "./findings.jsx";
 import { kinds, listen, nowMs, useAsk, useLoad } from "./live.js";
-import { byName, inOrder, isUnwell, troubleOf } from "./nodes.jsx";
+import { TROUBLE_FIELDS, byName, inOrder, isUnwell, troubleOf } from "./nodes.jsx";
 import { Caveat, JobLink, NodeLink, Relative, Section, State, Table } from "./parts.jsx";
 import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, TurnTable, endMsOf, timeOf } from "./rows.jsx";
 import { SIGNS, clock, count, number, toneOf } from "./words.js";
 
 const ROW_COUNT = 8, NODE_COUNT = 24, HOUR_MS = 3600000;
-const MEMBER_FIELDS = "node,name,state,isolated,takes_work,clock_trusted,silent_ms,copy_address";
 
 // They stop nothing, so the status has no word of them.
 function Conflicts() {
@@ -123,7 +122,7 @@ export const NoJobs = () => (
 
 export function Now({ status }) {
     const [node] = partsOf(status.answer, "status");
-    const asked = useAsk("/v1/members", { fields: MEMBER_FIELDS }, { on: kinds("member"), everyMs: 5000 });
+    const asked = useAsk("/v1/members", { fields: TROUBLE_FIELDS }, { on: kinds("member"), everyMs: 5000 });
     const members = inOrder(partsOf(asked.answer, "member")).filter(({ state }) => state !== "left");
     return (
         <>
