@@ -53,11 +53,14 @@ function unite(bands) {
 export function happeningsOf(story, members, now) {
     const self = members.find((member) => member.self)?.name, losses = lossesOf(story), bands = [];
     const gone = new Map(members.filter((member) => ["dead", "left", "unheard"].includes(member.state)).map((member) => [member.name, member]));
+    const startsOf = new Map(); // a node that ran all the while was not away, however long a new one took to find it
+    for (const { kind, node, at_ms } of story.lines) if (kind === "started") startsOf.set(node, [...(startsOf.get(node) ?? []), at_ms]);
     const isLong = (loss) => loss.toMs - loss.fromMs > BLINK_MS || loss.kind !== "back";
     for (const { seer, node, kind, fromMs, toMs } of [...losses.values()].flat().filter(isLong)) {
         const hadLost = (one) => losses.get(`${one} ${seer}`)?.some((other) => isLong(other) && other.fromMs < toMs && other.toMs > fromMs);
         const isCut = hadLost(node), isFromBeyond = seer !== self && (isCut || hadLost(self));
-        if (isFromBeyond || (toMs === Infinity && !gone.has(node))) continue;
+        const starts = startsOf.get(node), wasSlow = kind === "back" && !isCut && starts?.[0] < fromMs && !starts.some((ms) => ms > fromMs - BLINK_MS && ms <= toMs);
+        if (isFromBeyond || wasSlow || (toMs === Infinity && !gone.has(node))) continue;
         bands.push({ node, kind: isCut ? "cut" : kind === "left" ? "left" : "away", fromMs, toMs });
     }
     for (const { name, state, silent_ms } of gone.values())

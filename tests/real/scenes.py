@@ -6,7 +6,7 @@ import fleet
 import network
 import served
 
-CUT_S = 4  # at least: the timeline takes a shorter one for nodes that have just started
+CUT_S = 6  # at least: else pi is not clearly older than its clone (TWIN_TIE_MS), and chance decides which is the copy
 JOBS = """katydid: 1
 defaults: {%s}
 jobs:
