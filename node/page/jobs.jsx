@@ -24,7 +24,7 @@ const columnsOf = (running) => [
     ["When", (job) => job.when, "wide"],
     ["Where", (job) => job.where, "wide"],
     ["Last", (job) => <JobState job={job} running={running} />, "last"],
-    ["Outcomes", (job) => <JobStrip job={job.job} lastDueMs={job.last_due_ms} />, "outcomes"],
+    ["Outcomes", (job) => <JobStrip job={job.job} />, "outcomes"],
     ["Next", (job) => (job.paused ? <span class="state warn">paused</span> : <Relative atMs={job.next_ms} isAhead />), "tight next"],
     ["Owner", (job) => <NodeLink name={job.owner} />, "wide"],
 ];

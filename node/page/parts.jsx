@@ -67,8 +67,10 @@ export const Facts = ({ facts }) => (
     <dl>{facts.filter(([, value]) => value).map(([name, value]) => <><dt>{name}</dt><dd>{value}</dd></>)}</dl>
 );
 
+const KEY_HINT = matchMedia("(pointer: coarse)").matches ? "" : "  /";
+
 // The key / leads to it.
 export const Search = ({ label, value, onChange }) => (
-    <input type="search" aria-label={label} placeholder={`${label}  /`} aria-keyshortcuts="/" maxLength={100} spellcheck={false}
+    <input type="search" aria-label={label} placeholder={`${label}${KEY_HINT}`} aria-keyshortcuts="/" maxLength={100} spellcheck={false}
         autocapitalize="off" value={value} onInput={({ target }) => onChange(target.value)} />
 );

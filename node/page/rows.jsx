@@ -73,7 +73,7 @@ function inTurn(act) {
 }
 
 // Asks only while it is on the screen.
-export function JobStrip({ job, lastDueMs }) {
+export function JobStrip({ job }) {
     const place = useRef(), [isSeen, setSeen] = useState(false), kept = useRef();
     useEffect(() => {
         const observer = new IntersectionObserver((entries) => setSeen(entries.at(-1).isIntersecting), { rootMargin: "200px" });
@@ -81,7 +81,8 @@ export function JobStrip({ job, lastDueMs }) {
         return () => observer.disconnect();
     }, []);
     const load = (signal) => inTurn(() => ask("/v1/runs", { job, keepers: true, limit: STRIP_COUNT + 2, fields: RUN_FIELDS }, { signal }));
-    const { answer } = useLoad(isSeen && `${job} ${lastDueMs}`, load, { on: endOf(job), everyMs: 60000 });
+    const { answer, error } = useLoad(isSeen && job, load, { on: endOf(job), everyMs: 60000 });
     kept.current = answer ?? kept.current;
-    return <div ref={place} class="strip-place">{kept.current && <Strip runs={runsOf(kept.current)} />}</div>;
+    const instead = error ? <span class="quiet">no answer</span> : isSeen && <span class="quiet waiting">asking…</span>;
+    return <div ref={place} class="strip-place">{kept.current ? <Strip runs={runsOf(kept.current)} /> : instead}</div>;
 }
