@@ -244,6 +244,31 @@ static void what_a_clock_that_was_ahead_told_happened_by_now(void **state)
     known_deinit(&known);
 }
 
+// Seed 1370000659. By a false clock somebody has called the whole missed; its owner goes on with it.
+static void a_part_that_was_told_is_kept_though_its_whole_seems_over(void **state)
+{
+    struct known known = {0};
+    struct ledger_claim whole = claim_of(&bert, 60000, 1), part = claim_of(&anna, 60000, 1);
+    const struct ledger_verdict missed = {.occurrence = occurrence_at(60000),
+                                          .last_due_ms = 60000,
+                                          .count = 1,
+                                          .status = LEDGER_MISSED,
+                                          .reason = "",
+                                          .at_ms = 61000};
+    (void)state;
+    part.occurrence.target = anna;
+    const struct known_key key = known_key_of(&part.occurrence, 60000);
+    known_claim(&known, &whole);
+    known_claim(&known, &part);
+    known_verdict(&known, &missed);
+    known_find(&known, &key)->attempts[0].is_told = true;
+    known_forget(&known, 1000, 0);
+    assert_non_null(known_find(&known, &key));
+    known_forget(&known, 62000, 0);
+    assert_null(known_find(&known, &key));
+    known_deinit(&known);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -256,6 +281,7 @@ int main(void)
         cmocka_unit_test(what_ended_by_a_clock_of_long_ago_is_not_old),
         cmocka_unit_test(a_range_says_the_same_whatever_came_first),
         cmocka_unit_test(what_a_clock_that_was_ahead_told_happened_by_now),
+        cmocka_unit_test(a_part_that_was_told_is_kept_though_its_whole_seems_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

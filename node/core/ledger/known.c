@@ -353,6 +353,15 @@ static const struct known_due *find_whole(const struct known *known, const struc
     return node_id_is_zero(&due->key.target) ? NULL : known_find(known, &whole);
 }
 
+// It may wait here for its turn: its owner need not think as this node does of the whole.
+static bool is_told(const struct known_due *due)
+{
+    for (size_t i = 0; i < due->attempt_count; i++)
+        if (due->attempts[i].is_told && due->attempts[i].status == LEDGER_OPEN)
+            return true;
+    return false;
+}
+
 // A whole comes before its parts, so it is found among what has been kept so far.
 static void forget_parts(struct known *known, int64_t before_ms)
 {
@@ -360,7 +369,7 @@ static void forget_parts(struct known *known, int64_t before_ms)
     for (size_t i = 0; i < known->count; i++) {
         struct known_due *due = &known->items[i];
         const struct known_due *whole = find_whole(&kept, due);
-        if (whole && is_settled(whole, before_ms))
+        if (whole && is_settled(whole, before_ms) && (whole->settled_ms < before_ms || !is_told(due)))
             free(due->attempts);
         else
             kept.items[kept.count++] = *due;
