@@ -7,16 +7,26 @@ import { ask, partsOf } from "./api.js";
 const PAGE_COUNT_MAX = 8;
 const BLINK_MS = 3000; // a node that starts has to find the others first
 
-// { lines, sinceMs, cutMs }; cutMs: there was too much, and from then on it is left out.
-export async function askStory({ job, sinceMs, untilMs }, signal) {
+// { lines, cutMs, lastJob }; cutMs: there was too much, and from then on it is left out.
+async function askLines({ job, sinceMs, untilMs }, signal) {
     const lines = [];
-    let since_ms = sinceMs;
+    let since_ms = sinceMs, lastJob;
     for (let page = 0; since_ms && page < PAGE_COUNT_MAX; page++) {
         const answer = await ask("/v1/story", { job, since_ms, until_ms: untilMs, fields: "at_ms,node,job,kind,about" }, { signal });
         lines.push(...partsOf(answer, "story").filter((line) => line.kind !== "other"));
+        lastJob = partsOf(answer, "story").findLast((line) => line.job)?.job ?? lastJob;
         since_ms = answer.end.next_ms;
     }
-    return { lines, sinceMs, cutMs: since_ms };
+    return { lines, cutMs: since_ms, lastJob };
+}
+
+// { lines, sinceMs, cutMs, hasAllOfNodes }. Thousands of jobs that change hands would hide what the nodes note of each
+// other; that also comes with the story of any one job.
+export async function askStory(question, signal) {
+    const { lines, cutMs, lastJob } = await askLines(question, signal);
+    const rest = cutMs && !question.job && lastJob && (await askLines({ ...question, job: lastJob, sinceMs: cutMs }, signal));
+    if (rest) lines.push(...rest.lines.filter((line) => !line.job));
+    return { lines, sinceMs: question.sinceMs, cutMs, hasAllOfNodes: rest && !rest.cutMs };
 }
 
 // For each pair "seer node": [{ seer, node, kind, fromMs, toMs }]. A seer that starts anew has forgotten what it saw.

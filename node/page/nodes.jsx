@@ -15,7 +15,7 @@ const DISKS = { full: "disk full", failed: "disk failed" };
 export function troubleOf(member) {
     if (member.state === "dead") return `away for ${duration(member.silent_ms, 1)}`;
     if (member.state === "suspect") return `silent for ${duration(member.silent_ms, 1)}`;
-    if (member.state === "unheard") return "never heard; does its agent run?";
+    if (member.state === "unheard") return "does its agent run?";
     if (member.state === "left") return "";
     if (member.copy_address) return "lives twice";
     if (member.isolated) return "isolated";

@@ -11,7 +11,7 @@ import { Sentence, Silent, State } from "./parts.jsx";
 import { LEGEND, bandWords, drawLegend } from "./plot.js";
 import { go, linkTo, linkToRun, replace } from "./route.js";
 import { Stage } from "./stage.js";
-import { count, duration, number, outcomeOf, shortJob, some, time, wholeJob } from "./words.js";
+import { count, duration, isToday, number, outcomeOf, shortJob, some, time, wholeJob } from "./words.js";
 
 const SPANS = { "1m": 60000, "15m": 900000, "1h": 3600000, "6h": 21600000, "1d": 86400000, "7d": 604800000, "30d": 2592000000 };
 const KEYS = "← → ↑ ↓ from run to run, Enter opens it, + and − zoom, Shift ← → move, End is now.";
@@ -27,7 +27,7 @@ function useHappenings(job, { fromMs, toMs }, members) {
     const window = isLong ? { sinceMs: Math.floor(fromMs / stepMs) * stepMs || 1, untilMs: Math.ceil(toMs / stepMs) * stepMs } : { sinceMs: 1 };
     const { answer } = useLoad(JSON.stringify([job, window]), (signal) => askStory({ job, ...window }, signal), options);
     useEffect(() => void (answer?.cutMs && setIsLong(true)), [answer]);
-    return useMemo(() => ({ cutMs: answer?.cutMs, ...happeningsOf(answer ?? { lines: [] }, members, nowMs()) }), [answer, members]);
+    return useMemo(() => ({ cutMs: answer?.cutMs, hasAllOfNodes: answer?.hasAllOfNodes, ...happeningsOf(answer ?? { lines: [] }, members, nowMs()) }), [answer, members]);
 }
 
 // Where the address names no span: the shortest that has the newest page of runs in it, up to a day.
@@ -122,7 +122,7 @@ function Account({ history, happenings, window, only }) {
     return (
         <div class="account">
             <p>
-                <span class="quiet">{time(fromMs, now)} to {toMs > now ? "now" : time(toMs, now)}: </span>
+                <span class="quiet">{time(fromMs, now)} to {toMs > now ? "now" : `${isToday(toMs, now) && !isToday(fromMs, now) ? "today " : ""}${time(toMs, now)}`}: </span>
                 {facts.filter(Boolean).map((fact, i) => <>{i > 0 && " · "}<span class="fact">{fact}</span></>)}{isLoading && <span class="quiet waiting"> · loading…</span>}
             </p>
             {history.error?.status > 0 && <p class="note bad" role="alert"><Sentence text={history.error.message} /></p>}
@@ -130,7 +130,10 @@ function Account({ history, happenings, window, only }) {
             {note && <p class="note warn">In part: {note}.</p>}
             {history.isFull && <p class="note warn">Only {number(ROW_COUNT_MAX)} runs are loaded at once. Zoom in, or name a job.</p>}
             {happenings.cutMs > 0 && happenings.cutMs < toMs && (
-                <p class="note warn">The nodes have noted too much to load: take-overs and cuts after {time(happenings.cutMs, now)} are not drawn. Look at a later time, or name a job.</p>
+                <p class="note warn">
+                    Take-overs {!happenings.hasAllOfNodes && "and cuts "}after {time(happenings.cutMs, now)} are not drawn: the nodes have
+                    noted too much. Look at a later time, or name a job.
+                </p>
             )}
         </div>
     );
@@ -245,7 +248,7 @@ export function Timeline({ route: { query } }) {
                 A blank need not mean that nothing was due. A job keeps its last 100 runs for 30 days, unless it says otherwise;
                 and of one that stands still the latest due times are written down later.
             </p>
-            <p class="quiet small wide">Drag to move, turn the wheel to zoom, click a run or a name. Keys: {KEYS}</p>
+            <p class="quiet small wide">Drag to move, turn the wheel to zoom (over the names: to scroll), click a run or a name. Keys: {KEYS}</p>
         </div>
     );
 }

@@ -33,11 +33,13 @@ export function clock(atMs, hasSeconds = true) {
     return `${two(date.getHours())}:${two(date.getMinutes())}${hasSeconds ? `:${two(date.getSeconds())}` : ""}`;
 }
 
+export const isToday = (atMs, nowMs) => new Date(atMs).toDateString() === new Date(nowMs).toDateString();
+
 // The day is left out if it is today, the year if it is this one.
 export function time(atMs, nowMs) {
     const date = new Date(atMs), today = new Date(nowMs);
     if (Number.isNaN(date.getTime())) return "never";
-    if (date.toDateString() === today.toDateString()) return clock(atMs);
+    if (isToday(atMs, nowMs)) return clock(atMs);
     const year = date.getFullYear() === today.getFullYear() ? "" : ` ${date.getFullYear()}`;
     return `${DAY.format(date).replace(",", "")}${year} ${clock(atMs)}`;
 }

@@ -277,8 +277,8 @@ class Measured(Page):
         if not FULL:
             self.skipTest("tools/measure page")
         super().setUp()
-        works = scenes.Works(self.fleet)
-        self.node, self.http = works.first, works.http
+        self.works = scenes.Works(self.fleet)
+        self.node, self.http = self.works.first, self.works.http
 
     def shown_at(self, condition):
         """A script: the time at which the first frame in which that holds has been drawn."""
@@ -309,6 +309,16 @@ class Measured(Page):
         self.node.run("run", job, "--wait")
         return self.tab.page("evaluate", "shown") - self.http.parts("/v1/runs", "run", job=f"main/{job}")[0]["ended_ms"]
 
+    def check_absence_among_many_jobs(self):
+        """It is over, so only the story knows of it, behind a line for each job."""
+        other = self.fleet.node("hall-1-press-2")
+        other.kill()
+        self.works.wait_for(self.works.DEAD_COUNT + 1, "dead")
+        other.start("--no-beacon")
+        self.works.wait_for(self.works.ALIVE_COUNT, "alive")
+        self.tab.go("#/timeline?span_ms=3600000")
+        self.tab.wait(".account", "21 nodes away .*Take-overs after")
+
     def test_three_hundred_nodes_and_ten_thousand_jobs(self):
         whole = "document.querySelector('tbody tr') && !document.querySelector('.waiting')"
         for view in ("now", "jobs", "nodes", f"nodes/{self.node}"):
@@ -323,6 +333,7 @@ class Measured(Page):
         delays = [self.event_ms(number) for number in range(11)]
         self.report("from the end of a run to its picture, median of 11", statistics.median(delays), "ms", "<= 100")
         self.report("from the end of a run to its picture, slowest", max(delays), "ms", "<= 100")
+        self.check_absence_among_many_jobs()
         self.assert_no_faults()
 
 
