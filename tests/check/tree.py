@@ -7,11 +7,11 @@ SKIPPED_FOLDERS = {".git", ".cache", "build", "out", "corpus", "__pycache__"}
 
 
 def files(*suffixes):
-    """Paths from the root of all files we wrote, in order; with suffixes: only those that end so."""
+    """Paths from the root of all files we wrote, so no pictures, in order; with suffixes: only those that end so."""
     found = []
     for folder, folders, names in os.walk(ROOT):
         folders[:] = [name for name in folders if name not in SKIPPED_FOLDERS]
-        found += [os.path.relpath(os.path.join(folder, name), ROOT) for name in names]
+        found += [os.path.relpath(os.path.join(folder, name), ROOT) for name in names if not name.endswith(".png")]
     return sorted(path for path in found if not suffixes or path.endswith(suffixes))
 
 
