@@ -467,6 +467,27 @@ static void a_run_that_outlives_the_false_time_is_never_judged(void **state)
     }
 }
 
+// Seed 1370001304. Its claim is undone and its definition replaced, and it still takes its room.
+static void a_run_of_a_false_time_is_adopted_though_its_job_was_edited(void **state)
+{
+    (void)state;
+    struct sim *sim = story_begin(88, 1, NOON);
+    struct sim_node *node = sim->nodes[0];
+    struct sim_job slow = {.name = "slow", .every_ms = SECONDS(10), .work = {"for=100000"}};
+    story_define(node, &slow);
+    sim_run(sim, SECONDS(1));
+    boot_with_clock(node, AHEAD_MS[0]);
+    sim_run(sim, SECONDS(20));
+    slow.priority = 7;
+    story_define(node, &slow);
+    size_t starts = node->started_count;
+    sim_node_step_clock(node, -AHEAD_MS[0]);
+    sim_run(sim, SECONDS(30));
+    assert_true(starts);
+    assert_int_equal(node->started_count, starts);
+    story_end(sim);
+}
+
 // One stretch reached from before its end into the false time, and is undone as a whole.
 static void a_job_deleted_in_a_false_time_has_all_its_outcomes(void **state)
 {
@@ -646,6 +667,7 @@ static void claims_of_a_schedule_replaced_in_a_false_time_are_undone(void **stat
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_run_of_a_false_time_is_adopted_though_its_job_was_edited),
         cmocka_unit_test(a_machine_that_boots_in_the_future_comes_back),
         cmocka_unit_test(it_comes_back_though_its_agent_was_restarted_meanwhile),
         cmocka_unit_test(a_clock_that_was_ahead_for_a_day_is_not_right_because_it_lasted),

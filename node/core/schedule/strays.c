@@ -1,6 +1,7 @@
 #include "node/core/schedule/strays.h"
 
 #include "crdt/table.h"
+#include "crdt/table_record.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/story.h"
@@ -115,13 +116,24 @@ static struct job *find_claimed(const struct schedule *schedule, const struct ru
     return NULL;
 }
 
+// A claim of a time that never was is undone. Its run is never judged, so any version of its job will do.
+static bool is_named(const struct schedule *schedule, const struct job *job, const struct frame_start *start)
+{
+    const struct known_key key = {.due_ms = start->due_ms, .cause = start->cause_record};
+    if (!runs_is_unborn(schedule->runs, &key))
+        return hash_equal(&job->definition_id, &start->definition);
+    const struct table_record *record =
+        table_find_record(&schedule->self->table, &(struct record_id){start->definition});
+    return record && record->job == job->row && record->life == job->life;
+}
+
 // The job whose active definition the START named: for a claim that had not reached the disk.
 static struct job *find_defined(const struct schedule *schedule, const struct frame *frame,
                                 struct known_key *ret_key)
 {
     for (size_t i = 0; i < schedule->jobs->count; i++) {
         struct job *job = schedule->jobs->items[i];
-        if (!job->row || !hash_equal(&job->definition_id, &frame->start.definition))
+        if (!job->row || !is_named(schedule, job, &frame->start))
             continue;
         bool is_order = frame->start.trigger == FRAME_TRIGGER_ORDER;
         *ret_key = (struct known_key){.schedule_version = is_order ? 0 : job->schedule_version,
