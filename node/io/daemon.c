@@ -294,6 +294,7 @@ static void before_sleep(uv_prepare_t *prepare)
     int64_t wall_ms;
     core_deadline(daemon->core, &now_ms, &wall_ms);
     timer_set(&daemon->timer, now_ms, wall_ms);
+    annex_expect(daemon->annex, wall_ms);
     store_flush(daemon->store);
     balance_output(daemon);
     uint64_t until_core_ms = now_ms > wake_ms ? now_ms - wake_ms : 0;

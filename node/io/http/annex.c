@@ -3,22 +3,29 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "node/io/clock.h"
 #include "node/io/http/site.h"
 #include "node/io/notice.h"
 #include "node/io/socket.h"
 
-enum { NICE = 19 };
+enum { NICE = 10 }; // with 19 a machine that jobs keep busy would hardly answer
+
+// A question takes the disk some milliseconds, and a command some to start.
+enum { HUSH_BEFORE_MS = 8, HUSH_AFTER_MS = 2 };
 
 struct annex {
     struct site site; // with `loop` and `stop`, the thread's while it runs
     uv_loop_t loop;
     uv_async_t stop;
+    uv_prepare_t turn;
+    atomic_uint due_ms; // the low bits of the wall time at which a job is due next
     uv_thread_t thread;
     bool is_started;
     struct control_server *server;
@@ -51,6 +58,23 @@ static void close_site(uv_async_t *stop)
     struct annex *annex = stop->data;
     site_close(&annex->site);
     uv_close((uv_handle_t *)stop, NULL);
+    uv_close((uv_handle_t *)&annex->turn, NULL);
+}
+
+// Priority is not enough: clients and the disk's thread keep processors too, for a whole slice each. Once a
+// turn, so that a node on which something is always due still answers.
+static void hush(uv_prepare_t *turn)
+{
+    struct annex *annex = turn->data;
+    unsigned left_ms = atomic_load(&annex->due_ms) + HUSH_AFTER_MS - (unsigned)clock_wall_ms();
+    if (left_ms <= HUSH_BEFORE_MS + HUSH_AFTER_MS)
+        uv_sleep(left_ms);
+}
+
+void annex_expect(struct annex *annex, int64_t wall_ms)
+{
+    if (annex)
+        atomic_store(&annex->due_ms, (unsigned)wall_ms);
 }
 
 static void serve(void *context)
@@ -89,7 +113,9 @@ struct annex *annex_open(struct control_server *server, const struct address *ad
     }
     uv_async_init(&annex->loop, &annex->stop, close_site);
     uv_poll_init(server->loop, &annex->handed, annex->handover[0]);
-    annex->stop.data = annex->handed.data = annex;
+    uv_prepare_init(&annex->loop, &annex->turn);
+    annex->stop.data = annex->handed.data = annex->turn.data = annex;
+    uv_prepare_start(&annex->turn, hush);
     result = site_open(&annex->site, &annex->loop, address);
     if (!result) {
         say_where(&annex->site.http.address);

@@ -15,8 +15,9 @@ struct annex;
 // `net_directory`. NULL: it cannot, and has said why.
 struct annex *annex_open(struct control_server *server, const struct address *address,
                          const struct gate *gate, int net_directory);
-// These two take NULL as well.
+// These take NULL as well.
 void annex_start(struct annex *annex);
+void annex_expect(struct annex *annex, int64_t wall_ms); // a job is due then: around that it keeps still
 void annex_close(struct annex *annex); // memory goes when the server's loop has closed the handles
 
 #endif
