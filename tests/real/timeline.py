@@ -23,7 +23,7 @@ def point_at(tab, colour, pattern):
     def is_explained():
         spot = tab.page("evaluate", SPOT % colour)
         if spot:
-            tab.page("hover", CANVAS, {"position": spot})
+            tab.page("hover", CANVAS, {"position": spot, "force": True})  # it may have been drawn anew, and smaller
         return spot if spot and re.search(pattern, tab.text(".tip")) else None
     return fleet.wait_until(is_explained, 30, f"something {colour} is drawn, and is {pattern}")
 
