@@ -353,23 +353,23 @@ static const struct known_due *find_whole(const struct known *known, const struc
     return node_id_is_zero(&due->key.target) ? NULL : known_find(known, &whole);
 }
 
-// It may wait here for its turn: its owner need not think as this node does of the whole.
-static bool is_told(const struct known_due *due)
+const struct known_attempt *known_find_told(const struct known_due *due)
 {
-    for (size_t i = 0; i < due->attempt_count; i++)
+    for (size_t i = due->attempt_count; i-- > 0;)
         if (due->attempts[i].is_told && due->attempts[i].status == LEDGER_OPEN)
-            return true;
-    return false;
+            return &due->attempts[i];
+    return NULL;
 }
 
-// A whole comes before its parts, so it is found among what has been kept so far.
+// A whole comes before its parts, so it is found among what has been kept so far. A part that was told may
+// wait here for its turn: its owner need not think as this node does of the whole.
 static void forget_parts(struct known *known, int64_t before_ms)
 {
     struct known kept = {.items = known->items};
     for (size_t i = 0; i < known->count; i++) {
         struct known_due *due = &known->items[i];
         const struct known_due *whole = find_whole(&kept, due);
-        if (whole && is_settled(whole, before_ms) && (whole->settled_ms < before_ms || !is_told(due)))
+        if (whole && is_settled(whole, before_ms) && (whole->settled_ms < before_ms || !known_find_told(due)))
             free(due->attempts);
         else
             kept.items[kept.count++] = *due;

@@ -110,6 +110,8 @@ const struct known_attempt *known_open_attempt(const struct known_due *due);
 const struct known_attempt *known_open_above(const struct known_due *due, uint32_t number);
 // The attempt of the highest number that ended; NULL: none did.
 const struct known_attempt *known_last_ended(const struct known_due *due);
+// The attempt that this node was told to carry out; NULL: none, or it has ended.
+const struct known_attempt *known_find_told(const struct known_due *due);
 uint32_t known_last_attempt(const struct known_due *due); // its number; 0: none yet
 // Attempts, of all due times, that this node claimed, or carried out where no claim is known.
 size_t known_count_of(const struct known *known, const struct node_id *node);

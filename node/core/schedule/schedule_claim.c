@@ -28,15 +28,10 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
     };
 }
 
-// The attempt that this node was told to carry out; NULL: none, or it has ended.
 static const struct known_attempt *find_told(const struct job *job, const struct known_key *key)
 {
     const struct known_due *due = job->tenure.is_told ? known_find(&job->known, key) : NULL;
-    const struct known_attempt *told = NULL;
-    for (size_t i = 0; due && i < due->attempt_count; i++)
-        if (due->attempts[i].is_told && due->attempts[i].status == LEDGER_OPEN)
-            told = &due->attempts[i];
-    return told;
+    return due ? known_find_told(due) : NULL;
 }
 
 uint64_t schedule_generation(const struct schedule *schedule, const struct job *job,
