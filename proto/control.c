@@ -439,53 +439,23 @@ static const struct codec_record REPLY = {
 
 CODEC_FUNCTIONS(control_reply, struct control_reply, REPLY);
 
-// ---- as JSON ----
-
-static struct codec_json_shape shape_of(const struct codec_record *record, const char *only)
+int64_t control_run_took_ms(const struct control_run *run)
 {
-    return (struct codec_json_shape){record, record->descriptor, only};
-}
-
-const char *control_reply_name(enum control_reply_kind kind)
-{
-    const ProtobufCFieldDescriptor *field = REPLY.descriptor->fields;
-    if (kind == CONTROL_REPLY_END)
-        return "end";
-    if (kind == CONTROL_REPLY_RECORD)
-        return "record";
-    while (field->offset != PARTS[kind].offset)
-        field++;
-    return field->name;
-}
-
-static struct codec_json_shape shape_of_reply(enum control_reply_kind kind, const char *only)
-{
-    if (kind == CONTROL_REPLY_RECORD)
-        return (struct codec_json_shape){&RECORD, REPLY.descriptor, NULL};
-    return kind == CONTROL_REPLY_END ? shape_of(&REPLY, "exit_status,text,complete,unreachable,next_ms")
-                                     : shape_of(&PARTS[kind].record, only);
-}
-
-void control_reply_json(const struct control_reply *reply, const char *only, struct buffer *out)
-{
-    bool is_part = reply->kind != CONTROL_REPLY_END && reply->kind != CONTROL_REPLY_RECORD;
-    codec_json_write(shape_of_reply(reply->kind, only), is_part ? (const void *)&reply->is : reply, out);
-}
-
-void control_reply_schema(enum control_reply_kind kind, struct buffer *out)
-{
-    codec_json_schema(shape_of_reply(kind, NULL), out);
+    if (run->started_ms <= 0 || run->ended_ms <= 0 || run->count > 1)
+        return -1;
+    int64_t elapsed_ms = MAX_OF(run->ended_ms - run->started_ms, 0);
+    return elapsed_ms - (int64_t)MIN_OF(run->usage.frozen_ms, (uint64_t)elapsed_ms);
 }
 
 bool control_request_set(struct control_request *request, const char *name, struct bytes value,
                          struct arena *arena)
 {
-    return codec_json_set(shape_of(&REQUEST, name), value, arena, request);
+    return codec_json_set(&REQUEST, name, value, arena, request);
 }
 
 void control_request_schema(const char *name, struct buffer *out)
 {
-    codec_json_field_schema(shape_of(&REQUEST, name), out);
+    codec_json_schema(&REQUEST, name, out);
 }
 
 bool control_is_for_guests(enum control_request_kind kind)

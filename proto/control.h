@@ -412,15 +412,14 @@ void control_request_encode(const struct control_request *request, struct buffer
 int control_reply_decode(struct bytes message, struct arena *arena, struct control_reply *ret) WARN_UNUSED;
 void control_reply_encode(const struct control_reply *reply, struct buffer *out);
 
-// ---- the same as JSON (proto/codec_json.h); all append ----
+// Returns how long the command ran, not counting the time it was frozen; -1 if the run has not both started
+// and ended, or if the row is a range of due times.
+int64_t control_run_took_ms(const struct control_run *run);
 
-const char *control_reply_name(enum control_reply_kind kind); // of its part in control.proto; "end"
-// The part as an object; of CONTROL_REPLY_END how the answer ended. `only`: fields, with commas; NULL: all.
-void control_reply_json(const struct control_reply *reply, const char *only, struct buffer *out);
-void control_reply_schema(enum control_reply_kind kind, struct buffer *out);
-// Gives the field `name` a value as a URL has it, or adds one to its list. False: it cannot hold that.
+// Sets the field `name` from a URL query value, or appends to it if it is a list. False: invalid value.
 bool control_request_set(struct control_request *request, const char *name, struct bytes value,
                          struct arena *arena) WARN_UNUSED;
+// Appends the JSON Schema of the field `name`.
 void control_request_schema(const char *name, struct buffer *out);
 
 #endif

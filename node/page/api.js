@@ -57,11 +57,28 @@ export async function request(path, parameters, { signal, body } = {}) {
     throw new Refusal(response.status, said?.end?.text || `the node answers with status ${response.status}`);
 }
 
-// The whole document: { replies, end } for all below /v1.
-export const ask = async (path, parameters, options) => (await request(path, parameters, options)).json().catch(silence);
+const TIME_KEYS = ["due", "last_due", "claimed", "started", "ended", "at", "start", "next", "before", "after", "time"];
 
-// The parts of one kind: partsOf(answer, "run"). None while there is no answer.
+// The API sends times as RFC 3339 or null. This adds KEY_ms beside each: Unix milliseconds, or 0.
+function addMilliseconds(object) {
+    for (const key of TIME_KEYS) if (key in object) object[`${key}_ms`] = Date.parse(object[key]) || 0;
+    [object.last, object.parts, object.story, object.runs].flat().filter(Boolean).forEach(addMilliseconds);
+    return object;
+}
+
+// Returns the response body: { replies, end } for paths under /v1.
+export async function ask(path, parameters, options) {
+    const answer = await (await request(path, parameters, options)).json().catch(silence);
+    answer.replies?.flatMap(Object.values).forEach(addMilliseconds);
+    return answer;
+}
+
+// Returns the objects of one kind, as in partsOf(answer, "run"); none if there is no answer yet.
 export const partsOf = (answer, name) => answer?.replies.flatMap((reply) => reply[name] ?? []) ?? [];
+// Returns the runs, each followed by its tasks. `fields` must include "parts".
+export const runsWithTasks = (answer) => partsOf(answer, "run").flatMap((run) => [run, ...run.parts]);
+// Returns the queue entries of all nodes. `fields` must include "runs".
+export const turnsOf = (answer) => partsOf(answer, "queue").flatMap((queue) => queue.runs);
 
 // Calls onEvent(name, data) for each server-sent event, and onOpen once before; returns when the stream ends.
 // onHeard is called for whatever comes, heartbeats too.
@@ -77,7 +94,7 @@ export async function stream(path, parameters, { signal, onOpen, onHeard, onEven
         rest = blocks.pop();
         for (const block of blocks) {
             const [, name, data] = /^event: (\w+)\ndata: ([^\n]*)$/.exec(block) ?? [];
-            if (name) onEvent(name, JSON.parse(data));
+            if (name) onEvent(name, addMilliseconds(JSON.parse(data)));
         }
     }
 }

@@ -7,7 +7,7 @@ import { useLoad } from "./live.js";
 import { Caveat, Lines, Section } from "./parts.jsx";
 import { Outcome, ReadOnly, usePerson, useSigning } from "./person.jsx";
 import { linkTo } from "./route.js";
-import { shortJob, wholeJob } from "./words.js";
+import { shortJob } from "./words.js";
 
 const TYPING_MS = 300;
 const NEW = { version: "", conflicts: [], text: "katydid: 1\njobs:\n  hello:\n    every: 1h\n    user: nobody\n    shell: date\n" };
@@ -90,14 +90,14 @@ function Editor({ job, stored, person, onSigned, signing }) {
 }
 
 export function Edit({ route }) {
-    const job = route.subject && wholeJob(route.subject), name = shortJob(job), person = usePerson();
+    const job = shortJob(route.subject), person = usePerson();
     const [round, setRound] = useState(0), signing = useSigning();
     const load = async (signal) => (job ? ask("/person/job", { job }, { signal }) : NEW);
-    const asked = useLoad(person?.isServed && `${job} ${round}`, load, { on: (kind, data) => kind === "job" && data.job === job, everyMs: 60000 });
+    const asked = useLoad(person?.isServed && `${job} ${round}`, load, { on: (kind, data) => kind === "job" && data.name === job, everyMs: 60000 });
     return (
         <>
-            <h1>{job ? <>Edit <a href={linkTo("jobs", name)}>{name}</a></> : "New job"}</h1>
-            {!person?.canSign && <ReadOnly person={person} command={job ? `katydid edit ${name}` : "katydid add"} />}
+            <h1>{job ? <>Edit <a href={linkTo("jobs", job)}>{job}</a></> : "New job"}</h1>
+            {!person?.canSign && <ReadOnly person={person} command={job ? `katydid edit ${job}` : "katydid add"} />}
             {(!person || person.isServed) && <Caveat of={asked} />}
             {asked.answer && <Editor key={round} job={job} stored={asked.answer} person={person} signing={signing} onSigned={() => setRound(round + 1)} />}
         </>

@@ -3,19 +3,19 @@ import { partsOf } from "./api.js";
 import { useAsk } from "./live.js";
 import { NodeLink, Relative, Sentence } from "./parts.jsx";
 import { linkTo, linkToRun } from "./route.js";
-import { count, isWrong, number, shortJob, some, wholeJob } from "./words.js";
+import { count, isWrong, number, some } from "./words.js";
 
 const AWAY_COUNT_MAX = 3, JOB_COUNT = 5;
 
 const isOfJob = ({ matter }) => matter === "job" || matter === "channel";
-export const endOf = (job) => (name, run) => name === "run" && run.job === job && run.status !== "open";
+export const endOf = (job) => (name, run) => name === "run" && run.job === job && run.outcome;
 
 // How the job went last, if that was badly.
 function LastFailure({ job }) {
-    const fields = "job,run,due_ms,ended_ms,node,status,reason,is_part";
+    const fields = "job,run,due,ended,node,outcome,reason";
     const { answer } = useAsk("/v1/runs", { job, limit: 4, fields }, { on: endOf(job), everyMs: 30000 });
-    const run = partsOf(answer, "run").find(({ status, is_part }) => status !== "open" && !is_part);
-    return run && isWrong(run.status) && (
+    const run = partsOf(answer, "run").find(({ outcome }) => outcome);
+    return run && isWrong(run.outcome) && (
         <div class="quiet">
             <Relative atMs={run.ended_ms || run.due_ms} />{run.node && <> on <NodeLink name={run.node} /></>}
             {run.reason && `: ${run.reason}`} · <a class="tight" href={linkToRun(run)}>log and story</a>
@@ -24,18 +24,18 @@ function LastFailure({ job }) {
 }
 
 // As the status would say it, of a job that /v1/jobs?failed=true lists.
-export function findingOf({ job, last_status, problem }) {
-    const [, channel] = /^notify\/(.*)/.exec(job) ?? [], name = shortJob(job), what = problem || last_status;
-    if (channel) return { matter: "channel", subject: job, text: `channel ${channel} cannot send: ${what}; \`katydid notify test ${channel}\`` };
-    return { matter: "job", subject: job, text: `job ${name}: ${what}${what.includes("`") ? "" : `; \`katydid why ${name}\``}` };
+export function findingOf({ name, last, problem }) {
+    const [, channel] = /^notify\/(.*)/.exec(name) ?? [], what = problem ?? last?.outcome ?? "failed";
+    if (channel) return { matter: "channel", subject: name, text: `channel ${channel} cannot send: ${what}; \`katydid notify test ${channel}\`` };
+    return { matter: "job", subject: name, text: `job ${name}: ${what}${what.includes("`") ? "" : `; \`katydid why ${name}\``}` };
 }
 
 // The status has room for 15, and jobs come last. So that a hall without power hides no job, many nodes that are away
 // make one line, and where the list is cut off the jobs are asked for.
 export function useFindings(findings, members) {
     const rest = findings.find(({ matter }) => matter === "more");
-    const parameters = { failed: true, limit: JOB_COUNT, fields: "job,last_status,problem,match_count" };
-    const { answer } = useAsk(rest && "/v1/jobs", parameters, { on: (name, run) => name === "run" && isWrong(run.status), everyMs: 5000 });
+    const parameters = { failed: true, limit: JOB_COUNT, fields: "name,last,problem,match_count" };
+    const { answer } = useAsk(rest && "/v1/jobs", parameters, { on: (name, run) => name === "run" && isWrong(run.outcome), everyMs: 5000 });
     const away = members.filter(({ state }) => state === "dead").map(({ name }) => name), areMany = away.length > AWAY_COUNT_MAX;
     const jobs = partsOf(answer, "job"), moreCount = (partsOf(answer, "tally")[0]?.match_count ?? 0) - jobs.length;
     const isToldElse = (finding) => finding === rest || (rest && isOfJob(finding)) || (areMany && finding.matter === "node" && away.includes(finding.subject));
@@ -50,7 +50,7 @@ export function useFindings(findings, members) {
 
 function linkOf({ matter, subject, link }) {
     if (link) return link;
-    if (isOfJob({ matter })) return linkTo("jobs", shortJob(subject));
+    if (isOfJob({ matter })) return linkTo("jobs", subject);
     return subject && matter !== "operator" ? linkTo("nodes", subject) : "";
 }
 
@@ -61,7 +61,7 @@ function Finding({ finding }) {
     return (
         <li class="note bad">
             {start && <a href={link}>{start}</a>}<Sentence text={text.slice(start.length)} />
-            {isOfJob(finding) && subject && <LastFailure job={wholeJob(subject)} />}
+            {isOfJob(finding) && subject && <LastFailure job={subject} />}
         </li>
     );
 }

@@ -12,7 +12,7 @@ async function askLines({ job, sinceMs, untilMs }, signal) {
     const lines = [];
     let since_ms = sinceMs, lastJob;
     for (let page = 0; since_ms && page < PAGE_COUNT_MAX; page++) {
-        const answer = await ask("/v1/story", { job, since_ms, until_ms: untilMs, fields: "at_ms,node,job,kind,about" }, { signal });
+        const answer = await ask("/v1/story", { job, since_ms, until_ms: untilMs, fields: "at,node,job,kind,about" }, { signal });
         lines.push(...partsOf(answer, "story").filter((line) => line.kind !== "other"));
         lastJob = partsOf(answer, "story").findLast((line) => line.job)?.job ?? lastJob;
         since_ms = answer.end.next_ms;

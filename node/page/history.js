@@ -2,7 +2,7 @@
 //
 // A block has all due times from its sinceMs to its untilMs. Blocks never overlap, and what lies between two is not
 // loaded. One that may have changed is asked for again and replaced whole, so nothing is ever merged.
-import { ask, partsOf } from "./api.js";
+import { ask, partsOf, runsWithTasks } from "./api.js";
 import { getGapMs, listen, nowMs } from "./live.js";
 import { askRetries } from "./retries.js";
 import { outcomeOf, toneOf } from "./words.js";
@@ -13,7 +13,7 @@ export const TONE_BITS = 31;
 export const ROW_COUNT_MAX = 250000;
 
 const MARKS = { quiet: QUIET, good: GOOD, busy: BUSY, warn: WARN, bad: BAD };
-const FIELDS = "job,run,due_ms,last_due_ms,count,attempt,node,status,reason,started_ms,ended_ms,jitter_ms,part_count,part_text,duplicate_count,cause";
+const FIELDS = "job,run,due,last_due,count,attempt,node,outcome,reason,started,ended,jitter_ms,part_count,part,parts,duplicate_count,cause";
 const PAGE_LIMIT = 200;
 const YOUNG_MS = 30000; // so long after a due time records about it are still to be expected, also without an event
 const AGAIN_MS = { told: 500, young: 3000, open: 20000, partial: 300000 };
@@ -21,12 +21,12 @@ const REST_FACTOR = 10; // what is asked again keeps the fleet busy for a tenth 
 const RETRY_MS = 3000;
 const LOOK_BACK_MS = 86400000, LOOK_BACK_ROW_COUNT = 1000; // for long runs that were due before the window
 
-const didNotRun = (row) => !row.node || ["missed", "blocked", "skipped"].includes(row.status);
+const didNotRun = (row) => !row.node || ["missed", "blocked", "skipped"].includes(row.outcome);
 
 // Each run of a double is a row; its due time's row has only the one that counts.
 async function askPage(question, signal) {
     const answer = await ask("/v1/runs", { ...question, limit: PAGE_LIMIT, fields: FIELDS }, { signal });
-    const rows = partsOf(answer, "run").filter((row) => !row.part_count); // no command runs for a whole
+    const rows = runsWithTasks(answer).filter((row) => !row.part_count); // no command runs for a whole
     const doubled = rows.filter((row) => row.duplicate_count), known = new Set(doubled.map((row) => row.run));
     for (let until_ms = doubled[0]?.due_ms; until_ms; ) {
         const more = { ...question, since_ms: doubled.at(-1).due_ms, until_ms, duplicates: true, limit: PAGE_LIMIT, fields: FIELDS };
@@ -63,10 +63,10 @@ export class History {
         const place = new Uint32Array(rows.length), mark = new Uint8Array(rows.length);
         let lastMs = facts.untilMs;
         rows.forEach((row, i) => {
-            const isOpen = row.status === "open", hasRun = !didNotRun(row);
+            const isOpen = !row.outcome, hasRun = !didNotRun(row);
             start[i] = hasRun ? row.started_ms || (isOpen ? Infinity : row.ended_ms || row.due_ms) : row.due_ms;
             due[i] = row.isRetry ? start[i] : Math.min(row.due_ms + row.jitter_ms, start[i]);
-            end[i] = isOpen ? Infinity : Math.max(start[i], hasRun ? row.ended_ms : row.last_due_ms);
+            end[i] = isOpen ? Infinity : Math.max(start[i], hasRun ? row.ended_ms : row.last_due_ms ?? 0);
             place[i] = this.#placeOf(row);
             mark[i] = MARKS[toneOf(outcomeOf(row))] | (row.duplicate_count ? DOUBLE : 0);
             lastMs = Math.max(lastMs, end[i]);
@@ -152,7 +152,7 @@ export class History {
     #hear(name, data) {
         const now = nowMs(), isOurs = name === "run" && (!this.job || data.job === this.job);
         for (const block of this.blocks) {
-            const isHit = isOurs && data.due_ms <= (block === this.blocks[0] ? Infinity : block.untilMs) && Math.max(data.due_ms, data.last_due_ms) >= block.sinceMs;
+            const isHit = isOurs && data.due_ms <= (block === this.blocks[0] ? Infinity : block.untilMs) && (data.last_due_ms ?? data.due_ms) >= block.sinceMs;
             const isRetry = isOurs && data.attempt > 1 && data.cause && block.rows.some((row) => row.cause === data.cause);
             if (isHit || isRetry || (name === "open" && block.askedMs < now - YOUNG_MS) || (name === "member" && block.silent)) block.toldMs = now;
         }

@@ -11,20 +11,20 @@ import { JobStrip } from "./rows.jsx";
 import { count, number } from "./words.js";
 
 const PAGE_COUNT = 50;
-const FIELDS = "job,when,where,owner,paused,next_ms,last_due_ms,last_status,problem,needs_person,conflict_count,job_count,match_count";
+const FIELDS = "name,when_text,where_text,owner,paused,next,last,problem,conflict_count,job_count,match_count";
 const FILTERS = [["", "All"], ["failed", "Need you"], ["paused", "Paused"], ["conflicts", "Conflicts"]];
 
 const columnsOf = (running) => [
     ["Job", (job) => (
         <>
-            <JobLink job={job.job} /> {job.conflict_count > 0 && <State word="conflict" tone="warn" />}
+            <JobLink job={job.name} /> {job.conflict_count > 0 && <State word="conflict" tone="warn" />}
             {job.problem && <div class="quiet"><Sentence text={job.problem} /></div>}
         </>
     ), "name"],
-    ["When", (job) => job.when, "wide"],
-    ["Where", (job) => job.where, "wide"],
+    ["When", (job) => job.when_text, "wide"],
+    ["Where", (job) => job.where_text, "wide"],
     ["Last", (job) => <JobState job={job} running={running} />, "last"],
-    ["Outcomes", (job) => <JobStrip job={job.job} />, "outcomes"],
+    ["Outcomes", (job) => <JobStrip job={job.name} />, "outcomes"],
     ["Next", (job) => (job.paused ? <span class="state warn">paused</span> : <Relative atMs={job.next_ms} isAhead />), "tight next"],
     ["Owner", (job) => <NodeLink name={job.owner} />, "wide"],
 ];
@@ -52,15 +52,15 @@ function List({ query: { search = "", show = "", node = "", after = "" } }) {
                 ))}
                 {node && <button aria-pressed onClick={() => go(link({ node: "" }))}>Owned by {node} ✕</button>}
             </div>
-            <Table rows={jobs} keyOf={({ job }) => job} columns={columnsOf(running)} />
+            <Table rows={jobs} keyOf={({ name }) => name} columns={columnsOf(running)} />
             {tally && !jobs.length && (tally.job_count ? <p class="quiet">None of {count(tally.job_count, "job")} matches.</p> : <NoJobs />)}
             <div class="tools">
                 {after && <a class="button" href={link({})}>First page</a>}
-                {found.length > PAGE_COUNT && <a class="button" href={link({ after: jobs.at(-1).job })}>Next page</a>}
+                {found.length > PAGE_COUNT && <a class="button" href={link({ after: jobs.at(-1).name })}>Next page</a>}
             </div>
             <Caveat of={asked} />
         </>
     );
 }
 
-export const Jobs = ({ route }) => (route.subject ? <Job name={route.subject} /> : <List query={route.query} />);
+export const Jobs = ({ route }) => (route.subject ? <Job subject={route.subject} /> : <List query={route.query} />);

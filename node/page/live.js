@@ -37,9 +37,9 @@ export const nowMs = () => Date.now() + aheadMs;
 export const getGapMs = () => gapMs;
 
 // Takes a status that has just come.
-export function setNode({ wall_ms: wallMs, members_alive: nodeCount }) {
+export function setNode({ time_ms: wallMs, members }) {
     aheadMs = Math.abs(wallMs - Date.now()) > 3000 ? wallMs - Date.now() : 0;
-    gapMs = Math.max(GAP_MS_MIN, GAP_MS_PER_NODE * nodeCount);
+    gapMs = Math.max(GAP_MS_MIN, GAP_MS_PER_NODE * members.alive);
 }
 
 // Follows the events until the function that is returned is called.

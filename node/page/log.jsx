@@ -22,8 +22,8 @@ class Tail {
     isCut = false;
     #decoders = {}; // a letter may lie in two events
 
-    add({ stream: from, data }) {
-        const bytes = bytesOf(data), text = (this.#decoders[from] ??= new TextDecoder()).decode(bytes, { stream: true });
+    add({ stream: from, data_base64 }) {
+        const bytes = bytesOf(data_base64), text = (this.#decoders[from] ??= new TextDecoder()).decode(bytes, { stream: true });
         this.byteCount += from === "note" ? 0 : bytes.length;
         this.#append(from, text);
     }
@@ -63,7 +63,7 @@ function useLog(run, outcome) {
                 timer ||= setTimeout(show, SHOW_GAP_MS);
             };
             timer = 0;
-            await stream("/v1/logs/events", { run }, { signal: control.signal, onEvent }).catch((error) => (now.error = error));
+            await stream("/v1/logs/events", { run, fields: "stream,data_base64" }, { signal: control.signal, onEvent }).catch((error) => (now.error = error));
             clearTimeout(timer);
             if (control.signal.aborted) return;
             now.tail.end();

@@ -8,8 +8,8 @@ import { TurnTable } from "./rows.jsx";
 import { count, duration, number, size } from "./words.js";
 
 const JOB_COUNT = 20, TURN_COUNT = 20;
-export const TROUBLE_FIELDS = "node,name,state,isolated,takes_work,clock_trusted,silent_ms,copy_address";
-const LIST_FIELDS = `${TROUBLE_FIELDS},self,labels,version,clock_known,clock_offset_ms`;
+export const TROUBLE_FIELDS = "id,name,state,isolated,takes_work,clock_trusted,silent_ms,clone_address";
+const LIST_FIELDS = `${TROUBLE_FIELDS},self,labels,version,clock_offset_ms`;
 const DISKS = { full: "disk full", failed: "disk failed" };
 
 export function troubleOf(member) {
@@ -17,7 +17,7 @@ export function troubleOf(member) {
     if (member.state === "suspect") return `silent for ${duration(member.silent_ms, 1)}`;
     if (member.state === "unheard") return "does its agent run?";
     if (member.state === "left") return "";
-    if (member.copy_address) return "lives twice";
+    if (member.clone_address) return "lives twice";
     if (member.isolated) return "isolated";
     return DISKS[member.meter?.storage] ?? (!member.takes_work ? "takes no work" : member.clock_trusted ? "" : "clock not trusted");
 }
@@ -29,10 +29,10 @@ const NAMES = new Intl.Collator("en", { numeric: true });
 export const byName = (a, b) => NAMES.compare(a.name, b.name);
 export const inOrder = (members) => members.sort((a, b) => rankOf(a) - rankOf(b) || byName(a, b));
 
-const labelsOf = ({ labels }) => labels.map(({ key, value }) => `${key}=${value}`).join(", ");
+const labelsOf = ({ labels }) => Object.entries(labels).map(([key, value]) => `${key}=${value}`).join(", ");
 
-function clockOf({ state, clock_known, clock_offset_ms: offsetMs, clock_trusted }) {
-    const offset = clock_known && `${offsetMs < 0 ? "−" : offsetMs ? "+" : ""}${duration(Math.abs(offsetMs))}`;
+function clockOf({ state, clock_offset_ms: offsetMs, clock_trusted }) {
+    const offset = offsetMs !== null && `${offsetMs < 0 ? "−" : offsetMs ? "+" : ""}${duration(Math.abs(offsetMs))}`;
     return state === "alive" && [offset, !clock_trusted && "not trusted"].filter(Boolean).join(", ");
 }
 
@@ -73,7 +73,7 @@ function List({ search = "" }) {
             <div class="tools">
                 <Search label="Search names, labels, states" value={search} onChange={(text) => replace(linkTo("nodes", "", { search: text }))} />
             </div>
-            <Table rows={shown} keyOf={({ node }) => node} columns={COLUMNS} />
+            <Table rows={shown} keyOf={({ id }) => id} columns={COLUMNS} />
             {all.length > 0 && !shown.length && <p class="quiet">None of {count(all.length, "node")} matches.</p>}
             {all.length === 1 && <p class="quiet"><code>katydid invite | ssh root@other katydid join - --service</code> adds a machine.</p>}
             <Caveat of={members.answer ? meters : members} />
@@ -81,8 +81,8 @@ function List({ search = "" }) {
     );
 }
 
-function fateOf({ owner, is_each }) {
-    if (is_each) return <span class="quiet">goes on elsewhere, not here</span>;
+function fateOf({ owner, per_node }) {
+    if (per_node) return <span class="quiet">goes on elsewhere, not here</span>;
     return owner ? <>goes to <NodeLink name={owner} /></> : <State word="stands still" tone="warn" />;
 }
 
@@ -108,10 +108,10 @@ function IfItDies({ name }) {
     );
 }
 
-const amountOf = (name, amount) => (name === "memory" ? size(amount) : number(name === "cpu" ? amount / 1000 : amount));
+const amountOf = (name, amount) => (name === "memory" ? size(amount) : number(amount));
 
-const roomOf = ({ capacity, used }) => capacity.map(({ name, amount }) => (
-    <div>{name}: {amountOf(name, used.find((one) => one.name === name)?.amount ?? 0)} of {amountOf(name, amount)} taken</div>
+const roomOf = ({ capacity, used }) => Object.entries(capacity).map(([name, amount]) => (
+    <div>{name}: {amountOf(name, Object.hasOwn(used, name) ? used[name] : 0)} of {amountOf(name, amount)} taken</div>
 ));
 
 function Node({ name, status }) {
@@ -136,12 +136,12 @@ function Node({ name, status }) {
                             ["Version", member.version],
                             ["Confined", member.confined],
                             ["Room", queue && roomOf(queue)],
-                            ["Id", <code title={member.node}>{member.node.slice(0, 8)}</code>],
+                            ["Id", <code title={member.id}>{member.id.slice(0, 8)}</code>],
                         ]} />
                     </Section>
                     {isAlive && (
                         <Section title="Queue" aside={queue && `${loadOf(queue)}; order: ${queue.discipline}`}>
-                            <TurnTable turns={partsOf(queues.answer, "turn")} />
+                            <TurnTable turns={queue?.runs ?? []} />
                             {queue && !queue.running && !queue.frozen && !queue.waiting && <p class="quiet">Nothing runs or waits.</p>}
                             <Caveat of={queues} />
                         </Section>

@@ -1,6 +1,6 @@
 // now.jsx - the first view: what needs a person, then the nodes, what runs, what is next, what has ended.
 import { useLayoutEffect, useState } from "preact/hooks";
-import { ask, partsOf } from "./api.js";
+import { ask, partsOf, turnsOf } from "./api.js";
 import { Findings, useFindings } from "./findings.jsx";
 import { kinds, listen, nowMs, useAsk, useLoad } from "./live.js";
 import { TROUBLE_FIELDS, byName, inOrder, isUnwell, troubleOf } from "./nodes.jsx";
@@ -19,15 +19,15 @@ function Conflicts() {
 }
 
 function Head({ node, members }) {
-    const away = node.members_dead, unheard = members.filter(({ state }) => state === "unheard").length;
-    const all = node.members_alive + node.members_suspect + away + unheard;
+    const away = node.members.dead, unheard = members.filter(({ state }) => state === "unheard").length;
+    const all = node.members.alive + node.members.suspect + away + unheard;
     return (
         <>
             <h1>{node.findings.length ? <State word="This needs you" tone="bad" /> : <State word="All is well" tone="good" />}</h1>
             <p class="quiet summary">
                 {count(all, "machine")}{away > 0 && `, ${number(away)} away`}{unheard > 0 && `, ${number(unheard)} never heard`}
                 {node.drained && ", this one drained"};{" "}
-                {count(node.jobs, "job")}{node.jobs_paused > 0 && `, ${number(node.jobs_paused)} paused`}
+                {count(node.jobs, "job")}{node.paused > 0 && `, ${number(node.paused)} paused`}
             </p>
             <Findings findings={useFindings(node.findings, members)} />
             <Conflicts />
@@ -41,7 +41,7 @@ const toneOfNode = (member) => (member.state === "alive" && isUnwell(member) ? "
 function Nodes({ members, asked }) {
     const isLarge = members.length > NODE_COUNT, named = isLarge ? members.filter(isUnwell).slice(0, ROW_COUNT) : members;
     const cell = (member) => (
-        <a key={member.node} class={toneOfNode(member)} href={linkTo("nodes", member.name)} title={`${member.name} ${troubleOf(member)}`} tabIndex={-1}>
+        <a key={member.id} class={toneOfNode(member)} href={linkTo("nodes", member.name)} title={`${member.name} ${troubleOf(member)}`} tabIndex={-1}>
             {SIGNS[toneOfNode(member)]}
         </a>
     );
@@ -51,7 +51,7 @@ function Nodes({ members, asked }) {
             {isLarge && <div class="strip cells" aria-hidden="true">{[...members].sort(byName).map(cell)}</div>}
             <ul class="chips">
                 {named.map((member) => (
-                    <li key={member.node}>
+                    <li key={member.id}>
                         <span class={`state ${toneOfNode(member)}`}><i role="img" aria-label={member.state}>{SIGNS[toneOfNode(member)]}</i></span>
                         <NodeLink name={member.name} /> <span class="quiet">{troubleOf(member)}</span>
                     </li>
@@ -63,7 +63,7 @@ function Nodes({ members, asked }) {
 
 function Running() {
     const asked = useAsk("/v1/queue", { limit: ROW_COUNT }, { on: kinds("run", "member"), everyMs: 5000 });
-    const turns = partsOf(asked.answer, "turn").sort((a, b) => (b.state === "running") - (a.state === "running"));
+    const turns = turnsOf(asked.answer).sort((a, b) => (b.state === "running") - (a.state === "running"));
     const sum = (name) => partsOf(asked.answer, "queue").reduce((total, queue) => total + queue[name], 0);
     const counts = ["running", "frozen", "waiting"].filter(sum).map((name) => `${number(sum(name))} ${name}`);
     return (
@@ -76,16 +76,16 @@ function Running() {
 }
 
 function NextHour() {
-    const fields = "job,when,owner,next_ms,match_count";
+    const fields = "name,when_text,owner,next,match_count";
     const load = (signal) => ask("/v1/jobs", { at_ms: nowMs() + HOUR_MS, limit: ROW_COUNT, local: true, fields }, { signal });
     const asked = useLoad("next", load, { on: kinds("run", "job", "member"), everyMs: 5000 });
     const jobs = partsOf(asked.answer, "job"), [tally] = partsOf(asked.answer, "tally");
     return (
         <Section title="The next hour" aside={jobs.length > 0 && count(tally.match_count, "job")}>
-            <Table rows={jobs} keyOf={({ job }) => job} columns={[
+            <Table rows={jobs} keyOf={({ name }) => name} columns={[
                 ["Due", (job) => <>{clock(job.next_ms)} <span class="quiet"><Relative atMs={job.next_ms} isAhead /></span></>, "tight due"],
-                ["Job", ({ job }) => <JobLink job={job} />],
-                ["When", ({ when }) => when, "wide"],
+                ["Job", ({ name }) => <JobLink job={name} />],
+                ["When", ({ when_text }) => when_text, "wide"],
                 ["Owner", ({ owner }) => <NodeLink name={owner} />],
             ]} />
             {asked.answer && !jobs.length && <p class="quiet">Nothing is due.</p>}
@@ -102,7 +102,7 @@ function lastEnded(runs) {
 
 // An end is shown as it is told: to ask all nodes takes time, and their answer lacks a long run that was due long ago.
 function Lately() {
-    const [heard, setHeard] = useState([]), hasEnded = (run) => run.status !== "open" && !run.is_part;
+    const [heard, setHeard] = useState([]), hasEnded = (run) => run.outcome && !run.is_part;
     useLayoutEffect(() => listen((name, run) => name === "run" && hasEnded(run) && setHeard((old) => lastEnded([run, ...old]))), []);
     const asked = useAsk("/v1/runs", { limit: 5 * ROW_COUNT, fields: RUN_FIELDS }, { on: kinds("member") });
     const runs = lastEnded([...heard, ...partsOf(asked.answer, "run").filter(hasEnded)]);

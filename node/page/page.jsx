@@ -62,7 +62,7 @@ function Bar({ view, node, lostMs }) {
                 ))}
             </nav>
             <span class="quiet seen">
-                {node && <span>as {node.node_name} sees it </span>}
+                {node && <span>as {node.node} sees it </span>}
                 {lostMs ? <State word="not connected" tone="bad" /> : node && <State word="live" tone="good" />}
             </span>
         </header>
@@ -75,7 +75,7 @@ function Guarded({ children }) {
     return error ? <p class="note bad" role="alert">This view cannot be shown: {error.message}</p> : children;
 }
 
-const changesStatus = (name, data) => (name === "run" ? data.status !== "open" : name === "member" || name === "job");
+const changesStatus = (name, data) => (name === "run" ? data.outcome : name === "member" || name === "job");
 
 function Shell({ route }) {
     const status = useAsk("/v1/status", {}, { on: changesStatus, everyMs: 5000 });

@@ -1,7 +1,7 @@
 // parts.jsx - the small things that all views are made of. Text from the fleet is only ever text, never markup.
 import { useNow } from "./live.js";
 import { linkTo } from "./route.js";
-import { SIGNS, relative, shortJob, time, toneOf } from "./words.js";
+import { SIGNS, relative, time, toneOf } from "./words.js";
 
 // An outcome or a state: sign, word and colour.
 export const State = ({ word, tone = toneOf(word) }) => (
@@ -10,7 +10,7 @@ export const State = ({ word, tone = toneOf(word) }) => (
 
 // A table squeezes whatever may be broken, so only long names may.
 const Name = ({ view, name }) => <a class={name.length <= 14 ? "tight" : undefined} href={linkTo(view, name)}>{name}</a>;
-export const JobLink = ({ job }) => <Name view="jobs" name={shortJob(job)} />;
+export const JobLink = ({ job }) => <Name view="jobs" name={job} />;
 export const NodeLink = ({ name }) => (name ? <Name view="nodes" name={name} /> : null);
 
 // What `isAhead` is "now" for the moments until the next answer comes; after that it is overdue.

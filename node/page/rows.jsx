@@ -8,18 +8,18 @@ import { linkToRun } from "./route.js";
 import { SIGNS, count, duration, outcomeOf, time, toneOf } from "./words.js";
 
 const STRIP_COUNT = 12;
-export const RUN_FIELDS = "job,run,due_ms,last_due_ms,count,node,status,reason,claimed_ms,started_ms,ended_ms,is_part,duplicate_of";
+export const RUN_FIELDS = "job,run,due,last_due,count,node,outcome,reason,claimed,started,ended,is_part,duplicate_of";
 
 export const timeOf = (run) => run.last_due_ms || run.due_ms || run.started_ms || run.claimed_ms;
 
 // Without parts, and without what is only claimed ahead of its time.
 export const runsOf = (answer) =>
-    partsOf(answer, "run").filter((run) => !run.is_part && (run.status !== "open" || run.started_ms || run.due_ms <= nowMs()));
+    partsOf(answer, "run").filter((run) => !run.is_part && (run.outcome || run.started_ms || run.due_ms <= nowMs()));
 
 const remarkOf = (run) => [
     run.count > 1 && count(run.count, "due time"),
     run.duplicate_of && "ran twice",
-    run.status !== "open" && run.reason,
+    run.outcome && run.reason,
 ].filter(Boolean).join("; ");
 
 export const endMsOf = (run) => run.ended_ms || timeOf(run);

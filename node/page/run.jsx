@@ -1,51 +1,51 @@
 // run.jsx - one run, or a due time without one: #/run/JOB?at_ms=&run=. Either may be left out; with neither, the last.
 import "./timeline.css";
 import { useRef, useState } from "preact/hooks";
-import { ask, partsOf } from "./api.js";
+import { ask, partsOf, runsWithTasks } from "./api.js";
 import { useLoad, useNow } from "./live.js";
 import { Log } from "./log.jsx";
 import { Caveat, Facts, JobLink, NodeLink, Section, Sentence, State, Table } from "./parts.jsx";
 import { askRetries } from "./retries.js";
 import { linkTo, linkToRun } from "./route.js";
-import { count, duration, outcomeOf, shortJob, size, time, wholeJob } from "./words.js";
+import { count, duration, outcomeOf, shortJob, size, time } from "./words.js";
 
 // What `katydid why` leaves out too. Where a due time came to no end of its own, who started and who took over is the answer.
 const BOOKKEEPING = /^(copies |claimed attempt 1 |claimed it,|the queue goes by |is reached at |took the job |started, generation )/;
-const isAside = ({ what }, { status }) => (["missed", "lost"].includes(status) ? what.startsWith("copies ") : BOOKKEEPING.test(what));
+const isAside = ({ what }, { outcome }) => (["missed", "lost"].includes(outcome) ? what.startsWith("copies ") : BOOKKEEPING.test(what));
 const INSTANTS = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g;
 const localised = (text, now) => text.replace(INSTANTS, (instant) => time(Date.parse(instant), now));
 
 // The answer of /v1/why, with `row`: what became of the run, `retry`: a later attempt that runs,
 // and `doubles`: all runs of a due time that had several.
 async function askAbout(job, { at_ms, run }, signal) {
-    const runs = async (parameters) => partsOf(await ask("/v1/runs", { job, ...parameters }, { signal }), "run");
+    const runs = async (parameters) => runsWithTasks(await ask("/v1/runs", { job, ...parameters }, { signal }));
     const dueMs = at_ms ?? (run && (await runs({ run }))[0]?.due_ms);
     if (run && !dueMs) throw Object.assign(new Error("No such run is kept; `katydid runs` lists those that are."), { status: 404 });
     const answer = await ask("/v1/why", { job, at_ms: dueMs, run }, { signal }), [why] = partsOf(answer, "why");
-    const window = { since_ms: why.due_ms, until_ms: why.due_ms, limit: 200 }, rows = why.due ? await runs(window) : [];
+    const window = { since_ms: why.due_ms, until_ms: why.due_ms, limit: 200 }, rows = why.is_due ? await runs(window) : [];
     const doubles = rows.some((row) => row.duplicate_count) ? await runs({ ...window, duplicates: true }) : [];
-    const retries = await askRetries(rows, signal), named = run && [...rows, ...doubles, ...retries].find((row) => row.run.startsWith(run));
-    const row = named || rows.find((one) => one.run === why.run), retry = retries.find((one) => one !== row && one.part_text === row?.part_text);
-    return { ...answer, why, row, retry, doubles: doubles.filter((one) => one.part_text === row?.part_text || row?.part_count) };
+    const retries = await askRetries(rows, signal), named = run && [...rows, ...doubles, ...retries].find((row) => row.run?.startsWith(run));
+    const row = named || rows.find((one) => one.run === why.run), retry = retries.find((one) => one !== row && one.part === row?.part);
+    return { ...answer, why, row, retry, doubles: doubles.filter((one) => one.part === row?.part || row?.part_count) };
 }
 
 const tookMs = (row, now) => Math.max(0, (row.ended_ms || now) - row.started_ms);
 
 function factsOf({ why, row }, now) {
-    const lateMs = row?.started_ms - why.due_ms - row?.jitter_ms, usage = row?.usage ?? {};
+    const lateMs = row?.started_ms - why.due_ms - row?.jitter_ms;
     const start = [row?.jitter_ms && `${duration(row.jitter_ms)} of jitter`, row?.isRetry ? "tried again" : lateMs > 0 && `${duration(lateMs)} late`].filter(Boolean);
     const near = (atMs) => atMs > 0 && <a href={linkToRun({ job: why.job, due_ms: atMs })}>{time(atMs, now)}</a>;
     return [
-        ["Due", why.due && `${time(why.due_ms, now)}${why.trigger_text && `, ${why.trigger_text}`}`],
-        ["Due before", !why.due && near(why.before_ms)],
-        ["Due after", !why.due && near(why.after_ms)],
+        ["Due", why.is_due && `${time(why.due_ms, now)}${why.trigger?.text ? `, ${why.trigger.text}` : ""}`],
+        ["Due before", !why.is_due && near(why.before_ms)],
+        ["Due after", !why.is_due && near(why.after_ms)],
         ["Node", row?.started_ms && row.node && <NodeLink name={row.node} />],
         ["Owner", why.owner && (!row?.started_ms || why.owner !== row.node) && <NodeLink name={row?.owner || why.owner} />],
         ["Started", row?.started_ms && [time(row.started_ms, now), ...start].join(", ")],
-        [row?.ended_ms ? "Took" : "Runs for", row?.started_ms && (row.ended_ms || row.status === "open") && duration(tookMs(row, now))],
+        [row?.ended_ms ? "Took" : "Runs for", row?.started_ms && (row.ended_ms || !row.outcome) && duration(tookMs(row, now))],
         ["Attempt", row?.attempt > 1 && row.attempt],
-        ["Used", [usage.cpu_ms && `${duration(usage.cpu_ms)} of cpu`, usage.memory_size && `${size(usage.memory_size)} of memory`].filter(Boolean).join(", ")],
-        ["Frozen", usage.frozen_ms && duration(usage.frozen_ms)],
+        ["Used", [row?.cpu_ms && `${duration(row.cpu_ms)} of cpu`, row?.memory_bytes && `${size(row.memory_bytes)} of memory`].filter(Boolean).join(", ")],
+        ["Frozen", row?.frozen_ms && duration(row.frozen_ms)],
         ["Run", row?.run && <code>{row.run.slice(0, 8)}</code>],
     ];
 }
@@ -54,13 +54,13 @@ const Runs = ({ title, aside, rows, shown, now }) => rows.length > 0 && (
     <Section title={title} aside={aside}>
         <Table rows={rows} columns={[
             ["Run", (row) => {
-                const name = row.part_text || row.run.slice(0, 8);
+                const name = row.part ?? row.run?.slice(0, 8);
                 return row.run && row.run !== shown ? <a href={linkToRun(row)}>{name}</a> : name;
             }, "tight"],
             ["Outcome", (row) => <State word={outcomeOf(row)} />],
             ["Node", (row) => <NodeLink name={row.node} />],
             ["Took", (row) => row.started_ms > 0 && duration(tookMs(row, now)), "tight"],
-            ["Reason", (row) => row.status !== "open" && row.reason, "wide"],
+            ["Reason", (row) => row.outcome && row.reason, "wide"],
         ]} />
     </Section>
 );
@@ -87,14 +87,14 @@ function Story({ lines, why, now }) {
 }
 
 function Told({ answer, named }) {
-    const { why, row, retry, doubles } = answer, now = useNow(), { status, reason } = row ?? why;
-    const outcome = row ? outcomeOf(row) : status !== "open" ? status : why.due ? "no outcome yet" : "not due";
-    const run = named ?? row?.run, isOther = named && !row?.run.startsWith(named), hasLog = run && !row?.part_count && (row?.started_ms > 0 || isOther);
+    const { why, row, retry, doubles } = answer, now = useNow(), { reason } = row ?? why;
+    const outcome = row ? outcomeOf(row) : why.outcome ?? (why.is_due ? "no outcome yet" : "not due");
+    const run = named ?? row?.run, isOther = named && !row?.run?.startsWith(named), hasLog = run && !row?.part_count && (row?.started_ms > 0 || isOther);
     const spanMs = Math.max(60000, row?.started_ms ? 4 * ((row.ended_ms || now) - why.due_ms) : 0);
-    const around = { job: shortJob(why.job), span_ms: spanMs, until_ms: why.due_ms + Math.round(0.6 * spanMs) };
+    const around = { job: why.job, span_ms: spanMs, until_ms: why.due_ms + Math.round(0.6 * spanMs) };
     return (
         <>
-            <h1><JobLink job={why.job} /> {row?.part_text} <span class="quiet">{time(why.due_ms, now)}</span></h1>
+            <h1><JobLink job={why.job} /> {row?.part} <span class="quiet">{time(why.due_ms, now)}</span></h1>
             <p class="outcome"><State word={outcome} /> {reason !== outcome && reason && <>· <Sentence text={localised(reason, now)} /></>}</p>
             {retry && <p class="note busy"><a href={linkToRun(retry)}>It is being tried again</a> on {retry.node}.</p>}
             <div class={hasLog ? "columns around" : "columns"}>
@@ -107,8 +107,8 @@ function Told({ answer, named }) {
                 )}
                 <div>
                     <Runs title="Ran more than once" aside={count(doubles.length, "run")} rows={doubles} shown={row?.run} now={now} />
-                    <Runs title="Parts" rows={partsOf(answer, "run")} shown={row?.run} now={now} />
-                    <Story lines={partsOf(answer, "story")} why={why} now={now} />
+                    <Runs title="Parts" rows={why.parts} shown={row?.run} now={now} />
+                    <Story lines={why.story} why={why} now={now} />
                 </div>
             </div>
         </>
@@ -116,13 +116,13 @@ function Told({ answer, named }) {
 }
 
 export function Run({ route: { subject, query } }) {
-    const job = wholeJob(subject), dueMs = useRef();
+    const job = shortJob(subject), dueMs = useRef();
     const on = (name, data) => name === "member" || (name === "run" && data.job === job && (data.due_ms === dueMs.current || data.cause || data.run === query.run));
     const asked = useLoad(JSON.stringify([job, query]), (signal) => askAbout(job, query, signal), { on, everyMs: 5000 });
     dueMs.current = asked.answer?.why.due_ms;
     return (
         <>
-            {asked.answer ? <Told answer={asked.answer} named={query.run} /> : <h1>{shortJob(job)}</h1>}
+            {asked.answer ? <Told answer={asked.answer} named={query.run} /> : <h1>{job}</h1>}
             <Caveat of={asked} />
         </>
     );

@@ -5,7 +5,7 @@ import { kinds, nowMs, useAsk, useLoad } from "./live.js";
 import { Caveat, JobLink, NodeLink, Section, Sentence, State, Table } from "./parts.jsx";
 import { linkTo, linkToRun } from "./route.js";
 import { RUN_FIELDS, timeOf } from "./rows.jsx";
-import { count, number, outcomeOf, shortJob, time } from "./words.js";
+import { count, number, outcomeOf, time } from "./words.js";
 
 const ROW_COUNT = 50, RUN_COUNT = 100, DAY_COUNT = 30;
 
@@ -45,30 +45,30 @@ function Doubles() {
 }
 
 function Conflicts() {
-    const parameters = { conflicts: true, local: true, limit: ROW_COUNT, fields: "job,when,conflict_count,match_count" };
+    const parameters = { conflicts: true, local: true, limit: ROW_COUNT, fields: "name,when_text,conflict_count,match_count" };
     const asked = useAsk("/v1/jobs", parameters, { on: kinds("job") });
     const total = partsOf(asked.answer, "tally")[0]?.match_count;
     return (
         <Matter title="Conflicts" total={total && count(total, "job")} asked={asked} none="No job was changed in two places at once."
             advice="Changed in two places at once: one version runs, the other is kept until somebody signs again. `katydid show JOB` has both.">
-            <Table rows={partsOf(asked.answer, "job")} keyOf={({ job }) => job} columns={[
-                ["Job", ({ job }) => <JobLink job={job} />],
-                ["Runs as", ({ when }) => when],
-                ["Versions", (job) => <a href={linkTo("edit", shortJob(job.job))}>choose among {number(job.conflict_count + 1)}</a>],
+            <Table rows={partsOf(asked.answer, "job")} keyOf={({ name }) => name} columns={[
+                ["Job", ({ name }) => <JobLink job={name} />],
+                ["Runs as", ({ when_text }) => when_text],
+                ["Versions", (job) => <a href={linkTo("edit", job.name)}>choose among {number(job.conflict_count + 1)}</a>],
             ]} />
         </Matter>
     );
 }
 
 function Clones({ findings }) {
-    const asked = useAsk("/v1/members", { fields: "name,copy_address" }, { on: kinds("member"), everyMs: 5000 });
-    const clones = partsOf(asked.answer, "member").filter(({ copy_address }) => copy_address);
+    const asked = useAsk("/v1/members", { fields: "name,clone_address" }, { on: kinds("member"), everyMs: 5000 });
+    const clones = partsOf(asked.answer, "member").filter(({ clone_address }) => clone_address);
     const own = findings.filter(({ matter, subject }) => matter === "clone" && !clones.some(({ name }) => name === subject));
     const total = clones.length + own.length;
     return (
         <Matter title="Clones" total={total && count(total, "node")} asked={asked} none="No node lives twice."
             advice="A copied disk stands aside and starts nothing. `katydid join --anew -` there, with a token of `katydid invite`, makes it a machine of its own.">
-            <Table rows={clones} columns={[["Node", ({ name }) => <NodeLink name={name} />], ["Its copy is at", (member) => member.copy_address]]} />
+            <Table rows={clones} columns={[["Node", ({ name }) => <NodeLink name={name} />], ["Its copy is at", (member) => member.clone_address]]} />
             <Findings findings={own} />
         </Matter>
     );
@@ -76,9 +76,9 @@ function Clones({ findings }) {
 
 // Asked for by name: the findings of the status are cut off where much is wrong.
 function Notices() {
-    const parameters = { search: "notify/", failed: true, limit: ROW_COUNT, fields: "job,last_status,problem" };
-    const asked = useAsk("/v1/jobs", parameters, { on: (_, data) => data?.job?.startsWith("notify/") });
-    const findings = partsOf(asked.answer, "job").filter(({ job }) => job.startsWith("notify/")).map(findingOf);
+    const parameters = { search: "notify/", failed: true, limit: ROW_COUNT, fields: "name,last,problem" };
+    const asked = useAsk("/v1/jobs", parameters, { on: (_, data) => (data?.job ?? data?.name)?.startsWith("notify/") });
+    const findings = partsOf(asked.answer, "job").filter(({ name }) => name.startsWith("notify/")).map(findingOf);
     const channels = useAsk("/v1/jobs", { search: "notify/", local: true, limit: 1, fields: "match_count" }, { on: kinds("job") });
     if (partsOf(channels.answer, "tally")[0]?.match_count === 0)
         return <Section title="Notices not sent"><p>There is no channel, so nobody is told of trouble. <code>katydid help notify</code> says how to add one.</p></Section>;

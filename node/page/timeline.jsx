@@ -11,7 +11,7 @@ import { Sentence, Silent, State } from "./parts.jsx";
 import { LEGEND, bandWords, drawLegend } from "./plot.js";
 import { go, linkTo, linkToRun, replace } from "./route.js";
 import { Stage } from "./stage.js";
-import { count, duration, isToday, number, outcomeOf, shortJob, some, time, wholeJob } from "./words.js";
+import { count, duration, isToday, number, outcomeOf, shortJob, some, time } from "./words.js";
 
 const SPANS = { "1m": 60000, "15m": 900000, "1h": 3600000, "6h": 21600000, "1d": 86400000, "7d": 604800000, "30d": 2592000000 };
 const KEYS = "← → ↑ ↓ from run to run, Enter opens it, + and − zoom, Shift ← → move, End is now.";
@@ -33,7 +33,7 @@ function useHappenings(job, { fromMs, toMs }, members) {
 // Where the address names no span: the shortest that has the newest page of runs in it, up to a day.
 function useFittingSpan(isWanted, job) {
     const [until_ms] = useState(nowMs);
-    const { answer, error } = useAsk(isWanted && "/v1/runs", { job, until_ms, limit: 200, fields: "due_ms" });
+    const { answer, error } = useAsk(isWanted && "/v1/runs", { job, until_ms, limit: 200, fields: "due" });
     const oldestMs = partsOf(answer, "run").at(-1)?.due_ms ?? until_ms - SPANS["15m"];
     return answer || error ? Object.values(SPANS).find((ms) => ms > until_ms - oldestMs || ms === SPANS["1d"]) : 0;
 }
@@ -49,9 +49,9 @@ function RunWords({ row }) {
     ];
     return (
         <>
-            <div><strong>{shortJob(row.job)}</strong> {row.part_text} <State word={outcomeOf(row)} /> {row.started_ms > 0 && `on ${row.node}`}</div>
+            <div><strong>{row.job}</strong> {row.part} <State word={outcomeOf(row)} /> {row.started_ms > 0 && `on ${row.node}`}</div>
             <div>{details.filter(Boolean).join(", ")}</div>
-            {row.status !== "open" && <div class="quiet">{row.reason}</div>}
+            {row.outcome && <div class="quiet">{row.reason}</div>}
         </>
     );
 }
@@ -60,7 +60,7 @@ function ChosenWords({ chosen: { block, index, takeovers, band }, self }) {
     const now = nowMs();
     if (block) return <RunWords row={block.rows[index]} />;
     if (band) return `${band.node} ${bandWords(band, self)} ${band.toMs === Infinity ? "since" : "from"} ${time(band.fromMs, now)}${band.toMs === Infinity ? "" : ` to ${time(band.toMs, now)}`}`;
-    return `${takeovers[0].node} took over ${some([...new Set(takeovers.map((line) => shortJob(line.job)))])} at ${time(takeovers[0].at_ms, now)}`;
+    return `${takeovers[0].node} took over ${some([...new Set(takeovers.map((line) => line.job))])} at ${time(takeovers[0].at_ms, now)}`;
 }
 
 // Beside what is chosen, on the side where there is room. It is also what a screen reader says.
@@ -87,7 +87,7 @@ function tally(history, { fromMs, toMs }, only) {
         const { node } = history.places[place[i]];
         if (only && node !== only) return;
         if (node) sum.runs++;
-        if (mark[i] & BAD) sum.bad += rows[i].count;
+        if (mark[i] & BAD) sum.bad += rows[i].count ?? 1;
         if (mark[i] & WARN) sum.missed += shareOf(rows[i], fromMs, toMs);
         if (mark[i] & DOUBLE && (only || !rows[i].isSecond)) sum.doubles++;
     });
@@ -141,8 +141,8 @@ function Account({ history, happenings, window, only }) {
 
 function JobFilter({ job, onChange }) {
     const [typed, setTyped] = useState(null);
-    const { answer } = useAsk(typed !== null && "/v1/jobs", { search: typed, limit: 20, local: true, fields: "job" }, { keeps: true });
-    const names = partsOf(answer, "job").map((one) => shortJob(one.job));
+    const { answer } = useAsk(typed !== null && "/v1/jobs", { search: typed, limit: 20, local: true, fields: "name" }, { keeps: true });
+    const names = partsOf(answer, "job").map((one) => one.name);
     const take = (name) => [setTyped(null), onChange(name.trim())];
     const input = ({ target: { value }, inputType }) => (!value || (!/^(insertText|delete)/.test(inputType) && names.includes(value)) ? take(value) : setTyped(value));
     return (
@@ -196,7 +196,7 @@ function useStage(scroller, query) {
             move: () => [clearTimeout(timer), (timer = setTimeout(settle, ADDRESS_DELAY_MS))],
             choose: (chosen, x, y) => change({ tip: chosen && { chosen, x, y } }),
             open: (row) => [settle(), go(linkToRun(row))],
-            name: ({ node, job }) => (job ? toggle("job", shortJob(job)) : toggle("node", node)),
+            name: ({ node, job }) => (job ? toggle("job", job) : toggle("node", node)),
             look: (look) => change({ look }),
         }, control.signal);
         change({ stage, filter, isMoving: () => Boolean(timer) });
@@ -222,7 +222,7 @@ function useLoading(history, stage) {
 }
 
 export function Timeline({ route: { query } }) {
-    const job = query.job ? wholeJob(query.job) : "", history = historyOf(job), scroller = useRef();
+    const job = query.job ? shortJob(query.job) : "", history = historyOf(job), scroller = useRef();
     const { stage, filter, isMoving, tip, look } = useStage(scroller, query);
     const fittingMs = useFittingSpan(!(query.span_ms > 0), job), spanMs = query.span_ms > 0 ? Number(query.span_ms) : fittingMs;
     const { answer } = useAsk("/v1/members", { fields: "name,state,self,silent_ms" }, { on: kinds("member") });

@@ -6,8 +6,8 @@ const two = (number) => String(number).padStart(2, "0");
 
 export const number = (value) => value.toLocaleString("en-US");
 export const count = (value, one, many = `${one}s`) => `${number(value)} ${value === 1 ? one : many}`;
+// The API omits the default namespace; names in addresses may still include it.
 export const shortJob = (job) => job.replace(/^main\//, "");
-export const wholeJob = (job) => (job.includes("/") ? job : `main/${job}`);
 
 // "2h 5m"; with one part "2h".
 export function duration(ms, parts = 2) {
@@ -64,5 +64,5 @@ const TONES = {
 export const SIGNS = { good: "✓", bad: "✕", warn: "!", busy: "▸", quiet: "–" };
 export const toneOf = (word) => Object.keys(TONES).find((tone) => TONES[tone].includes(word)) ?? "quiet";
 
-export const outcomeOf = (run) => (run.status !== "open" ? run.status : run.started_ms ? "running" : "waiting");
+export const outcomeOf = (run) => run.outcome ?? (run.started_ms ? "running" : "waiting");
 export const isWrong = (outcome) => ["bad", "warn"].includes(toneOf(outcome));

@@ -86,10 +86,12 @@ static void check_reply(struct bytes input)
         reply.kind = CONTROL_REPLY_END;
         format_json.end(&body, &reply);
         json_t *document = json_loadb((const char *)body.text.data, body.text.size,
-                                      JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL, NULL);
+                                      JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL);
         assert(document);
         json_decref(document);
     }
+    if (body.state)
+        format_json.free_state(body.state);
     buffer_deinit(&body.text);
     arena_deinit(&arena);
 }

@@ -1,5 +1,6 @@
 # served.py - what an agent or `katydid web` serves over HTTP, as a client sees it.
 import collections
+import datetime
 import fcntl
 import http.client
 import json
@@ -53,6 +54,11 @@ class Served:
         self.process.terminate()
         self.process.communicate(timeout=PATIENCE_S)
         assert self.process.returncode == 0, f"katydid web: exit {self.process.returncode}"
+
+
+def ms(text):
+    """Converts an RFC 3339 time of the API to Unix milliseconds."""
+    return round(datetime.datetime.fromisoformat(text).timestamp() * 1000)
 
 
 def events(response):

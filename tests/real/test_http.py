@@ -41,15 +41,16 @@ class Api(story.Story):
         web = served.by_web(self.node)
         for http in (self.http, web):
             run, = http.parts("/v1/runs", "run", job="lab/talk", failed=True)
-            self.assertEqual((run["run"], run["status"], run["exit_code"], run["duplicate_of"]), (row["run"], "failed", 3, ""))
+            self.assertEqual((run["run"], run["outcome"], run["exit_code"], run["duplicate_of"]), (row["run"], "failed", 3, None))
             self.assertEqual(http.fetch("/v1/logs/text", run=row["run"][:6]).body, b'a "b"\n\xff')
-            log, = http.parts("/v1/logs", "log", job="lab/talk", fields="data,stream,nothing")
-            self.assertEqual(log, {"stream": "stdout", "data": base64.b64encode(b'a "b"\n\xff').decode()})
+            log, = http.parts("/v1/logs", "log", job="lab/talk", fields="data,data_base64,stream,nothing")
+            self.assertEqual(log, {"stream": "stdout", "data": 'a "b"\n\ufffd',
+                                   "data_base64": base64.b64encode(b'a "b"\n\xff').decode()})
             status, = http.parts("/v1/status", "status")
-            self.assertEqual((status["problems"], status["node"]), tuple(map(self.node.status().get, ("problems", "id"))))
+            self.assertEqual((status["problems"], status["id"]), tuple(map(self.node.status().get, ("problems", "id"))))
             member, = http.parts("/v1/members", "member")
-            self.assertEqual((member["state"], member["labels"]), ("alive", [{"key": "role", "value": "storage"}]))
-            self.assertIn("started run", str(http.parts("/v1/why", "story", job="lab/talk")))
+            self.assertEqual((member["state"], member["labels"]), ("alive", {"role": "storage"}))
+            self.assertIn("started run", str(http.parts("/v1/why", "why", job="lab/talk")[0]["story"]))
             self.assertIn("did you mean lab/talk", http.ask("/v1/job", job="lab/tlak", status=404)["end"]["text"])
             self.assertIn("no job", http.ask("/v1/logs/text", job="none", status=404)["end"]["text"])
         self.assertEqual(web.fetch("/v1/status", headers={"Authorization": f"Bearer {self.http.token}"}).status, 401)
@@ -58,10 +59,10 @@ class Api(story.Story):
     def test_the_recipes_work_as_printed(self):
         self.node.add("backup", "--every", "30d", "--shell", "echo no disk; exit 12")
         self.node.run("run", "backup", "--wait", status=fleet.FAILED)
-        with open(f"{fleet.ROOT}/API.md", encoding="utf-8") as file:
-            lines = "".join(re.findall(r"```\n(.*?)```", file.read(), re.S)).replace("http://127.0.0.1:5280", self.http.url)
+        with open(f"{fleet.ROOT}/docs/http-api.md", encoding="utf-8") as file:
+            lines = "".join(re.findall(r"```sh\n(.*?)```", file.read(), re.S)).replace("http://127.0.0.1:5280", self.http.url)
         start, recipes = lines.splitlines()[:2], lines.splitlines()[2:]
-        wanted = ("job backup: failed", "one alive", '{"job":"main/backup","last_status":"failed"}', '"exit_code":12', "no disk",
+        wanted = ("job backup: failed", "one alive", "backup failed", '"exit_code":12', "no disk",
                   "started run", "", "added", "event: log", "event: watch")
         for recipe, text in zip(recipes, wanted, strict=True):
             if "/v1/events" in recipe:  # until it has said something
@@ -80,16 +81,16 @@ class Api(story.Story):
         fleet.wait_until(lambda: self.http.fetch("/v1/logs/text", job="slow").body == b"first\n", 60, "it has begun")
         with self.http.open("/v1/logs/events", job="slow") as response:
             events = served.events(response)
-            self.assertEqual(base64.b64decode(next(events)[1]["data"]), b"first\n")
+            self.assertEqual(next(events)[1]["data"], "first\n")
             with open(gate, "w", encoding="ascii") as file:
                 file.write("second\n")
             (_, second), (name, end) = events
-        self.assertEqual((base64.b64decode(second["data"]), name, end["exit_status"]), (b"second\n", "end", 0))
+        self.assertEqual((second["data"], name, end["exit_status"]), ("second\n", "end", 0))
 
     def test_only_what_an_operator_signed_is_taken(self):
         two = self.fleet.join("two", self.node, start=False)
         self.node.add("job", "--every", "30d", "--", "true")
-        record = self.http.parts("/v1/job", "job", job="job")[0]["definition"]
+        record = self.http.parts("/v1/job", "job", job="job", fields="signed_definition")[0]["signed_definition"]
         self.node.stop()
         http = served.by_agent(two)
         forged = base64.b64encode(base64.b64decode(record).replace(b"true", b"halt")).decode()

@@ -261,7 +261,7 @@ class OneFleet(Page):
         """Asked for one job, it tells of another."""
         tab = self.tab
         tab.page("evaluate", """void (fetch = ((honest) => (url, options) =>
-            honest(url.replace("v1/job?job=main/hello", "v1/job?job=main/scrub"), options))(fetch))""")
+            honest(url.replace("v1/job?job=hello", "v1/job?job=scrub"), options))(fetch))""")
         tab.go("#/jobs/hello")
         tab.wait("dl", "30 4 2")
         tab.page("click", "text=Pause")
@@ -307,7 +307,7 @@ class Measured(Page):
         rows = "[...document.querySelectorAll('[aria-label=Lately] tbody tr')]"
         self.tab.page("evaluate", f"void (window.shown = {self.shown_at(f'{rows}.some((row) => row.textContent.includes({json.dumps(job)}))')})")
         self.node.run("run", job, "--wait")
-        return self.tab.page("evaluate", "shown") - self.http.parts("/v1/runs", "run", job=f"main/{job}")[0]["ended_ms"]
+        return self.tab.page("evaluate", "shown") - served.ms(self.http.parts("/v1/runs", "run", job=job)[0]["ended"])
 
     def check_absence_among_many_jobs(self):
         """It is over, so only the story knows of it, behind a line for each job."""

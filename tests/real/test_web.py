@@ -29,20 +29,20 @@ class Looking(story.Story):
             events = served.events(response)
             self.assertEqual(next(events)[0], "watch")
             two.add("tick", "--every", "1s", "--node", "two", "--shell", "sleep 0.2; exit 3")
-            self.assertEqual(next(data for name, data in events if name == "job")["job"], "main/tick")
+            self.assertEqual(next(data for name, data in events if name == "job")["name"], "tick")
             late_ms = []
             while len(late_ms) < fleet.count(1, 60):
-                start = next(data for name, data in events if name == "run" and data["status"] == "open")
+                start = next(data for name, data in events if name == "run" and not data["outcome"])
                 end = next(data for name, data in events if name == "run" and data["run"] == start["run"])
-                late_ms.append(time.time() * 1000 - end["ended_ms"])
-                self.assertEqual((start["node"], end["node"], end["status"], end["exit_code"]), ("two", "two", "failed", 3))
+                late_ms.append(time.time() * 1000 - served.ms(end["ended"]))
+                self.assertEqual((start["node"], end["node"], end["outcome"], end["exit_code"]), ("two", "two", "failed", 3))
             self.report("from the end of a run to its event on another node, at most", round(max(late_ms)), "ms", "<= 100")
             job, tally = http.ask("/v1/jobs", search="IC", failed=True, node="two", limit=1)["replies"]
-            self.assertEqual((job["job"]["when"], job["job"]["where"], tally["tally"]["match_count"]), ("every 1s", "two", 1))
+            self.assertEqual((job["job"]["when_text"], job["job"]["where_text"], tally["tally"]["match_count"]), ("every 1s", "two", 1))
             self.assertEqual({queue["node"]: queue["jobs_owned"] for queue in http.parts("/v1/queue", "queue")}, {"one": 0, "two": 1})
             self.assertEqual(http.parts("/v1/owner", "tally", names="two")[0]["orphan_count"], 1)
             finding, = http.parts("/v1/status", "status")[0]["findings"]
-            self.assertEqual((finding["matter"], finding["subject"]), ("job", "main/tick"))
+            self.assertEqual((finding["matter"], finding["subject"]), ("job", "tick"))
             two.run("drain")
             next(data for name, data in events if name == "member" and data["name"] == "two" and not data["takes_work"])
 
@@ -62,7 +62,7 @@ class Signing(story.Story):
         self.assertIn("+     zone: Europe/Berlin", web.ask("/person/check", {"text": TEXT, "version": ""})["diff"])
         self.assertEqual(web.ask("/person/apply", {"text": TEXT, "version": ""})["done"]["added"], ["lab/backup"])
         self.assertIn("already", web.ask("/person/apply", {"text": TEXT, "version": ""}, 409)["end"]["text"])
-        self.assertEqual(web.parts("/v1/job", "job", job="lab/backup")[0]["when"], "02:30 daily (Berlin)")
+        self.assertEqual(web.parts("/v1/job", "job", job="lab/backup")[0]["when_text"], "02:30 daily (Berlin)")
         shown = web.ask("/person/job", job="lab/backup")
         edit = {"text": shown["text"].replace("30 2 ", "30 4 "), "version": shown["version"]}
         checked = web.ask("/person/check", edit)
@@ -98,7 +98,7 @@ class Signing(story.Story):
             runs = (data for name, data in served.events(response) if name == "run")
             web.ask("/person/run", {"job": "slow"})
             web.ask("/person/cancel", {"run": next(runs)["run"]})
-            self.assertEqual(next(runs)["status"], "cancelled")
+            self.assertEqual(next(runs)["outcome"], "cancelled")
         for path, body, status in (("run", {"job": "--help"}, 400), ("run", {"job": 1}, 400), ("run", "[]", 400),
                                    ("run", {"job": "slow", "run": "slow"}, 400), ("apply", {"text": TEXT}, 400),
                                    ("run?job=slow", None, 405), ("job?job=%ff", None, 400), ("rm", {"job": "slow"}, 404),

@@ -13,7 +13,7 @@ class Pages(story.Story):
     def setUp(self):
         self.node = self.fleet.node("one")
         self.node.init()
-        self.id = served.by_agent(self.node).parts("/v1/status", "status")[0]["node"]
+        self.id = served.by_agent(self.node).parts("/v1/status", "status")[0]["id"]
         self.node.stop()
         self.start_ms = (trio.now_ms() // HOUR_MS - 24) * HOUR_MS
 
@@ -50,17 +50,17 @@ class Pages(story.Story):
             window = {"since_ms": self.start_ms + since_ms, "until_ms": self.start_ms + until_ms}
             pages = list(self.pages(http, "/v1/runs", "until_ms", limit=limit, **window))
             rows = [row for page in pages for row in page]
-            told = collections.Counter((row["job"], due_ms, row["status"]) for row in rows
-                                       for due_ms in range(row["due_ms"], row["last_due_ms"] + 1, 10_000))
+            told = collections.Counter((f"main/{row['job']}", due_ms, row["outcome"]) for row in rows
+                                       for due_ms in range(served.ms(row["due"]), served.ms(row.get("last_due", row["due"])) + 1, 10_000))
             self.assertEqual(told, collections.Counter((*key, status) for key, status in expected.items()
                                                        if window["since_ms"] <= key[1] <= window["until_ms"]))
-            self.assertEqual(sum(row["count"] for row in rows), len(told))
-            self.assertEqual([row["due_ms"] for row in rows], sorted((row["due_ms"] for row in rows), reverse=True))
+            self.assertEqual(sum(row.get("count", 1) for row in rows), len(told))
+            self.assertEqual([row["due"] for row in rows], sorted((row["due"] for row in rows), reverse=True))
             self.assertEqual(len(pages) > 1, since_ms < until_ms)
 
         def dues(**which):
             pages = self.pages(http, "/v1/runs", "until_ms", limit=2, until_ms=self.start_ms + HOUR_MS, **which)
-            return [(row["due_ms"] - self.start_ms, row["duplicate_count"]) for page in pages for row in page if row["job"] == "main/slow"]
+            return [(served.ms(row["due"]) - self.start_ms, row["duplicate_count"]) for page in pages for row in page if row["job"] == "slow"]
         self.assertEqual(dues(failed=True), [(number * 7_000, 0) for number in (36, 27, 18, 9, 0)])
         self.assertEqual(dues(duplicates=True), [(70_000, 0)] * 2)
         self.assertEqual([due for due in dues() if due[1]], [(70_000, 1)])
@@ -70,8 +70,8 @@ class Pages(story.Story):
         http = served.by_agent(self.node)
         whole = http.parts("/v1/story", "story")
         self.assertEqual([line["node"] for line in whole if line["kind"] == "started"], ["one"] * 2)
-        limit = max(collections.Counter(line["at_ms"] for line in whole).values())
-        pages = list(self.pages(http, "/v1/story", "since_ms", since_ms=1, until_ms=whole[-1]["at_ms"], limit=limit))
+        limit = max(collections.Counter(line["at"] for line in whole).values())
+        pages = list(self.pages(http, "/v1/story", "since_ms", since_ms=1, until_ms=served.ms(whole[-1]["at"]), limit=limit))
         self.assertGreater(len(pages), 1)
         self.assertEqual([line for page in pages for line in page], whole)
 

@@ -3,8 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/cli/agent/trigger_view.h"
-#include "node/cli/job/job_spread.h"
 #include "node/cli/output/print.h"
 
 int job_view_name(const char *typed, char ret_job[NAME_JOB_ROOM])
@@ -153,58 +151,4 @@ int job_view_each_of(struct client *client, const struct trust *trust, const str
         status = ask_for(client, &walk);
     }
     return status;
-}
-
-static json_t *list_triggers(const struct definition *definition)
-{
-    json_t *list = json_array();
-    for (size_t i = 0; i < definition->trigger_count; i++)
-        json_array_append_new(list, trigger_view_document(&definition->triggers[i]));
-    return list;
-}
-
-static json_t *last_document(const struct control_job *row)
-{
-    if (!row->last_due_ms)
-        return json_null();
-    return json_pack("{s:o, s:o}", "due", document_time(row->last_due_ms), "outcome",
-                     document_outcome(row->last_status));
-}
-
-static json_t *rolling_document(const struct parts *parts)
-{
-    if (parts->kind != PARTS_ROLLING)
-        return json_null();
-    return json_pack("{s:i, s:o, s:o, s:o, s:i}", "canary", (int)parts->canary_count, "batch",
-                     parts->batch_percent ? json_null() : json_integer(MAX_OF(parts->batch_count, 1U)),
-                     "batch_percent", parts->batch_percent ? json_integer(parts->batch_percent) : json_null(),
-                     "wait_ms", document_number(parts->wait_ms), "max_failures_percent",
-                     (int)parts->failed_percent);
-}
-
-json_t *job_view_document(const struct job_view *view)
-{
-    const struct control_job *row = view->row;
-    const struct definition *definition = &view->signed_.definition;
-    json_t *object = json_object();
-    json_object_set_new(object, "name", json_string(name_short_job(view->job)));
-    json_object_set_new(object, "namespace", json_string(definition->namespace_name));
-    json_object_set_new(object, "life", document_number(definition->life));
-    json_object_set_new(object, "version", document_number(definition->version));
-    json_object_set_new(object, "paused", json_boolean(row->paused));
-    json_object_set_new(object, "running", json_boolean(row->running));
-    json_object_set_new(object, "triggers", list_triggers(definition));
-    json_object_set_new(object, "zone", document_text(definition->zone));
-    json_object_set_new(object, "where", document_labels(&definition->where));
-    json_object_set_new(object, "node", document_text_or_null(definition->node));
-    json_object_set_new(object, "not_node",
-                        document_texts(definition->not_nodes, definition->not_node_count));
-    json_object_set_new(object, "prefer", document_text_or_null(definition->prefer));
-    json_object_set_new(object, "spread", json_string(job_spread_word(definition).text));
-    json_object_set_new(object, "rolling", rolling_document(&definition->parts));
-    json_object_set_new(object, "owner", document_text_or_null(row->owner));
-    json_object_set_new(object, "next", document_time(row->paused ? 0 : row->next_ms));
-    json_object_set_new(object, "last", last_document(row));
-    json_object_set_new(object, "problem", document_text_or_null(row->problem));
-    return object;
 }

@@ -43,7 +43,4 @@ int job_view_each_of(struct client *client, const struct trust *trust, const str
 // What an edit of this job starts from. Verifies the conflicts; those that cannot be are left out.
 void job_view_base(const struct trust *trust, const struct job_view *view, struct job_change_base *ret);
 
-// The object of `jobs --json`; `show` adds to it.
-json_t *job_view_document(const struct job_view *view);
-
 #endif

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/output/turn.h"
+#include "node/io/json/reply_json.h"
 
 static void keep_text(struct arena *arena, const char **text)
 {
@@ -126,20 +126,13 @@ uint64_t queues_count_more(const struct queues_node *node)
 
 static json_t *node_document(const struct queues *queues, const struct queues_node *node)
 {
-    const struct control_queue *queue = &node->queue;
-    json_t *object = json_object(), *runs = json_array();
-    for (size_t i = 0; i < node->turn_count; i++)
-        json_array_append_new(runs, turn_document(&queues->turns[node->turn_index + i]));
-    json_object_set_new(object, "node", document_text(queue->node));
-    json_object_set_new(object, "discipline", document_text(queue->discipline));
-    json_object_set_new(object, "is_own", json_boolean(queue->is_own));
-    json_object_set_new(object, "capacity", turn_resources_document(&queue->capacity));
-    json_object_set_new(object, "used", turn_resources_document(&queue->used));
-    json_object_set_new(object, "running", document_number(queue->running));
-    json_object_set_new(object, "frozen", document_number(queue->frozen));
-    json_object_set_new(object, "waiting", document_number(queue->waiting));
-    json_object_set_new(object, "runs", runs);
-    json_object_set_new(object, "more", document_number(queues_count_more(node)));
+    struct control_reply reply = {.kind = CONTROL_REPLY_QUEUE, .is.queue = node->queue};
+    json_t *object = reply_json(&reply, NULL);
+    reply.kind = CONTROL_REPLY_TURN;
+    for (size_t i = 0; i < node->turn_count; i++) {
+        reply.is.turn = queues->turns[node->turn_index + i];
+        reply_json_nest(object, CONTROL_REPLY_QUEUE, &reply, NULL);
+    }
     return object;
 }
 

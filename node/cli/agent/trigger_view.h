@@ -1,13 +1,10 @@
-// trigger_view.h - triggers as people and scripts see them: in JSON, and in plain words.
+// trigger_view.h - describes triggers in plain English.
 #ifndef NODE_CLI_AGENT_TRIGGER_VIEW_H
 #define NODE_CLI_AGENT_TRIGGER_VIEW_H
 
 #include "node/cli/job/zone_file.h"
-#include "node/cli/output/document.h"
 #include "node/core/calendar/text/explain.h"
 #include "proto/definition.h"
-
-json_t *trigger_view_document(const struct definition_trigger *trigger);
 
 // What it means. `out` holds EXPLAIN_TEXT_SIZE. `zone` is the definition's.
 void trigger_view_explain(const struct definition *definition, size_t trigger, const struct zone *zone,

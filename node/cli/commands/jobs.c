@@ -11,6 +11,7 @@
 #include "node/cli/output/turn.h"
 #include "node/core/calendar/text/job_text.h"
 #include "node/io/clock.h"
+#include "node/io/json/reply_json.h"
 
 enum { REASON_BESIDE_SIZE_MAX = 8 }; // "exit 127"; a longer one is a remark
 
@@ -73,7 +74,7 @@ static int take_job(void *context, const struct job_view *view)
     struct list *list = context;
     json_object_set_new(list->indexes, view->job, document_number(json_object_size(list->indexes)));
     if (list->documents)
-        json_array_append_new(list->documents, job_view_document(view));
+        json_array_append_new(list->documents, reply_json(&view->reply, NULL));
     else
         add_row(list, view);
     return COMMAND_DONE;
@@ -87,7 +88,7 @@ static void take_turn(struct list *list, const struct control_turn *turn)
         return;
     if (list->documents)
         json_array_append_new(json_object_get(json_array_get(list->documents, index), "queue"),
-                              turn_document(turn));
+                              reply_json_turn(turn));
     else if (turn->state == CONTROL_RUNNING)
         list->rows[index].has_running = true;
     else if (!list->rows[index].waiting)

@@ -9,6 +9,7 @@
 #include "node/cli/output/part_rows.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
+#include "node/io/json/reply_json.h"
 
 enum {
     CHARACTER_SIZE_MAX = 4,
@@ -82,15 +83,6 @@ static void print_note(struct shown *shown, struct bytes data)
     print_notice("%.*s", (int)MIN_OF(data.size, (size_t)LIMIT_TEXT_SIZE_MAX), (const char *)data.data);
 }
 
-static void print_chunk_document(const struct control_log *log)
-{
-    static const char *const STREAMS[] = {"note", "stdout", "stderr"};
-    document_print_line(json_pack("{s:o, s:o, s:s, s:o, s:o}", "run",
-                                  document_hex(&log->run, sizeof log->run), "offset",
-                                  document_number(log->offset), "stream", STREAMS[log->stream], "at",
-                                  document_time(log->at_ms), "data", document_bytes(log->data)));
-}
-
 static void print_output(struct shown *shown, const struct control_log *log)
 {
     if (log->offset > shown->next_offset) {
@@ -107,7 +99,8 @@ static void print_output(struct shown *shown, const struct control_log *log)
 static void print_chunk(struct shown *shown, const struct control_log *log)
 {
     if (shown->is_json)
-        print_chunk_document(log);
+        document_print_line(
+            reply_json(&(struct control_reply){.kind = CONTROL_REPLY_LOG, .is.log = *log}, NULL));
     else if (log->stream == 0)
         print_note(shown, log->data);
     else

@@ -10,8 +10,8 @@
 #include "node/cli/output/grid.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/turn.h"
 #include "node/io/clock.h"
+#include "node/io/json/reply_json.h"
 
 enum { START_MS = 3000 }; // who has been silent since so soon after this agent's start was never heard by it
 
@@ -68,35 +68,13 @@ static void add_member(struct grid *grid, const struct control_member *member, u
     grid_add(grid, describe_trouble(member, up_ms).text);
 }
 
-static json_t *member_document(const struct control_member *member)
-{
-    json_t *object = json_object();
-    json_object_set_new(object, "id", document_hex(&member->node, sizeof member->node));
-    json_object_set_new(object, "name", document_text(member->name));
-    json_object_set_new(object, "state", json_string(state_text(member->state)));
-    json_object_set_new(object, "address", document_text_or_null(member->address));
-    json_object_set_new(object, "labels", document_labels(&member->labels));
-    json_object_set_new(object, "capacity", turn_resources_document(&member->capacity));
-    json_object_set_new(object, "self", json_boolean(member->self));
-    json_object_set_new(object, "clock_offset_ms",
-                        member->clock_known ? json_integer(member->clock_offset_ms) : json_null());
-    json_object_set_new(object, "clock_trusted", json_boolean(member->clock_trusted));
-    json_object_set_new(object, "takes_work", json_boolean(member->takes_work));
-    json_object_set_new(object, "isolated", json_boolean(member->isolated));
-    json_object_set_new(object, "confined", json_string(print_confined(member->confined)));
-    json_object_set_new(object, "version", document_text(member->version));
-    json_object_set_new(object, "generation", document_number(member->generation));
-    json_object_set_new(object, "silent_ms", document_number(member->silent_ms));
-    return object;
-}
-
 static int print_documents(struct client *client)
 {
     struct control_reply reply;
     json_t *items = json_array();
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
-        json_array_append_new(items, member_document(&reply.is.member));
+        json_array_append_new(items, reply_json(&reply, NULL));
     int status = client_end(client);
     if (status == COMMAND_DONE)
         document_print(json_pack("{s:O}", "items", items));
@@ -167,9 +145,7 @@ int commands_owner(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = client_ask(&client, &request, CONTROL_REPLY_OWNER, &reply);
     if (status == COMMAND_DONE && command_line_has(line, "json"))
-        document_print(json_pack("{s:o, s:o, s:o}", "job", document_text(name_short_job(reply.is.owner.job)),
-                                 "owner", document_text_or_null(reply.is.owner.owner), "keepers",
-                                 document_texts(reply.is.owner.keepers, reply.is.owner.keeper_count)));
+        document_print(reply_json(&reply, NULL));
     else if (status == COMMAND_DONE)
         print_owner(&reply.is.owner);
     client_close(&client);

@@ -13,11 +13,11 @@
 #include "node/cli/job/job_time.h"
 #include "node/cli/output/grid.h"
 #include "node/cli/output/local_time.h"
-#include "node/cli/output/part_rows.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/turn.h"
 #include "node/io/clock.h"
+#include "node/io/json/reply_json.h"
 
 enum {
     LIMIT_MAX = 10000,
@@ -73,18 +73,6 @@ static void add_turns(const struct client *client, const char *job, struct list 
         if (turn->state != CONTROL_RUNNING)
             row->reason = arena_text(&list->texts, bytes_of_text(turn_sentence(turn, clock_wall_ms()).text));
     }
-}
-
-static bool has_taken(const struct control_run *row)
-{
-    return row->started_ms && row->ended_ms && row->count <= 1;
-}
-
-// Frozen time is no run time.
-static int64_t took_ms(const struct control_run *row)
-{
-    int64_t whole_ms = MAX_OF(row->ended_ms - row->started_ms, 0);
-    return whole_ms - (int64_t)MIN_OF(row->usage.frozen_ms, (uint64_t)whole_ms);
 }
 
 // How many leading digits two ids share.
@@ -151,8 +139,8 @@ static void add_row(const struct list *list, const struct control_run *row, stru
         row->started_ms - row->due_ms - (int64_t)row->jitter_ms; // what jitter puts off is not late
     if (row->started_ms && row->due_ms)
         late = print_format("+%s", print_duration(MAX_OF(late_ms, 0)).text);
-    if (has_taken(row))
-        took = print_duration(took_ms(row));
+    if (control_run_took_ms(row) >= 0)
+        took = print_duration(control_run_took_ms(row));
     if (!list->has_job)
         grid_add(grid, row->is_part ? "" : name_short_job(row->job));
     if (row->is_part)
@@ -227,71 +215,15 @@ static void print_grid(struct list *list)
     grid_deinit(&grid);
 }
 
-static json_t *error_document(int64_t at_ms, int64_t predicted_ms)
-{
-    return at_ms && predicted_ms ? json_integer(at_ms - predicted_ms) : json_null();
-}
-
-static void set_usage(json_t *object, const struct control_run *row)
-{
-    const struct ledger_usage *usage = &row->usage;
-    json_object_set_new(object, "took_ms", has_taken(row) ? json_integer(took_ms(row)) : json_null());
-    json_object_set_new(object, "waited_ms", document_number(usage->waited_ms));
-    json_object_set_new(object, "frozen_ms", document_number(usage->frozen_ms));
-    json_object_set_new(object, "cpu_ms", document_number(usage->cpu_ms));
-    json_object_set_new(object, "memory_bytes", document_number(usage->memory_bytes));
-    json_object_set_new(object, "written_bytes", document_number(usage->written_bytes));
-    json_object_set_new(object, "predicted_start", document_time(usage->predicted_start_ms));
-    json_object_set_new(object, "predicted_end", document_time(usage->predicted_end_ms));
-    json_object_set_new(object, "start_error_ms", error_document(row->started_ms, usage->predicted_start_ms));
-    json_object_set_new(object, "end_error_ms", error_document(row->ended_ms, usage->predicted_end_ms));
-}
-
-static json_t *row_document(const struct list *list, const struct control_run *row)
-{
-    json_t *object = json_object();
-    bool has_ended = row->ended_ms != 0;
-    json_object_set_new(object, "run", row->has_run ? document_hex(&row->run, sizeof row->run) : json_null());
-    json_object_set_new(object, "job", document_text(name_short_job(row->job)));
-    json_object_set_new(object, "due", document_time(row->due_ms));
-    if (row->count > 1) {
-        json_object_set_new(object, "last_due", document_time(row->last_due_ms));
-        json_object_set_new(object, "count", document_number(row->count));
-        json_object_set_new(object, "step_ms", document_number(row->step_ms));
-    }
-    json_object_set_new(object, "jitter_ms", document_number(row->jitter_ms));
-    json_object_set_new(object, "attempt", document_number(row->attempt));
-    json_object_set_new(object, "owner", document_text_or_null(row->owner));
-    json_object_set_new(object, "node", document_text_or_null(row->node));
-    json_object_set_new(object, "outcome", document_outcome(row->status));
-    json_object_set_new(object, "reason", document_text_or_null(row->reason));
-    json_object_set_new(object, "claimed", document_time(row->claimed_ms));
-    json_object_set_new(object, "started", document_time(row->started_ms));
-    json_object_set_new(object, "ended", document_time(row->ended_ms));
-    json_object_set_new(object, "exit_code",
-                        has_ended && row->exit_code >= 0 ? json_integer(row->exit_code) : json_null());
-    json_object_set_new(object, "signal", row->signal ? json_integer(row->signal) : json_null());
-    json_object_set_new(object, "copies", json_integer(row->copies));
-    json_object_set_new(object, "output_bytes", document_number(row->output_bytes));
-    json_object_set_new(object, "trigger", document_trigger(row->trigger, row->trigger_text));
-    json_object_set_new(object, "by_order", json_boolean(row->trigger == 0xffff));
-    json_object_set_new(object, "duplicate_of",
-                        row->is_duplicate ? document_hex(&row->duplicate_of, sizeof row->duplicate_of)
-                                          : json_null());
-    part_rows_name(object, row);
-    set_usage(object, row);
-    json_object_set_new(object, "queue", turn_document(find_turn(list, row)));
-    return object;
-}
-
 static void print_document(const struct list *list, const struct control_reply *end)
 {
     json_t *items = json_array(), *parts = items;
     for (const struct control_run *row = list->rows; list->count && row < list->rows + list->count; row++) {
-        json_t *object = row_document(list, row);
+        json_t *object = reply_json_run(row);
+        json_object_set_new(object, "queue", reply_json_turn(find_turn(list, row)));
         json_array_append_new(row->is_part ? parts : items, object);
         if (!row->is_part)
-            json_object_set_new(object, "parts", parts = json_array());
+            parts = json_object_get(object, "parts");
     }
     document_print(json_pack("{s:o, s:b, s:o}", "items", items, "complete", end->complete, "unreachable",
                              document_texts(end->unreachable, end->unreachable_count)));

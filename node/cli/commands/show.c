@@ -13,6 +13,7 @@
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/wrap.h"
 #include "node/io/clock.h"
+#include "node/io/json/reply_json.h"
 
 // ---- show ----
 
@@ -179,9 +180,7 @@ static int print_job(const struct shown *shown)
 
 static int print_document(const struct shown *shown)
 {
-    const struct control_job *row = shown->view->row;
-    json_t *object = job_view_document(shown->view), *pauses = json_array(), *conflicts = json_array();
-    json_object_set_new(object, "keepers", document_texts(row->keepers, row->keeper_count));
+    json_t *object = reply_json(&shown->view->reply, NULL), *pauses = json_array(), *conflicts = json_array();
     json_object_set_new(object, "definition",
                         definition_document(&shown->view->signed_, name_short_job(shown->view->job)));
     json_object_set_new(object, "pauses", pauses);

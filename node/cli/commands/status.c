@@ -15,6 +15,7 @@
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/wrap.h"
 #include "node/io/clock.h"
+#include "node/io/json/reply_json.h"
 
 enum {
     RUN_COUNT_MAX = 2000, // that are looked at for the sum of a day
@@ -260,47 +261,10 @@ static void print_overview(const struct control_status *status, const char *dire
 
 // ---- for scripts ----
 
-static json_t *counts_document(const struct control_status *status)
+static void print_status_document(const struct control_reply *reply, const char *directory)
 {
-    return json_pack("{s:i, s:i, s:i}", "alive", (int)status->members_alive, "suspect",
-                     (int)status->members_suspect, "dead", (int)status->members_dead);
-}
-
-static void print_status_document(const struct control_status *status, uint64_t size_bytes)
-{
-    static const char *const STORAGE[] = {"ok", "full", "failed"};
-    json_t *object = json_object();
-    json_object_set_new(object, "node", document_text(status->node_name));
-    json_object_set_new(object, "id", document_hex(&status->node, sizeof status->node));
-    json_object_set_new(object, "fleet", document_hex(&status->fleet, sizeof status->fleet));
-    json_object_set_new(object, "fleet_name", document_text(status->fleet_name));
-    json_object_set_new(object, "version", document_text(status->version));
-    json_object_set_new(object, "listen", document_texts(status->listen, status->listen_count));
-    json_object_set_new(object, "members", counts_document(status));
-    json_object_set_new(object, "jobs", json_integer(status->jobs));
-    json_object_set_new(object, "paused", json_integer(status->jobs_paused));
-    json_object_set_new(object, "owned", json_integer(status->jobs_owned));
-    json_object_set_new(object, "running", json_integer(status->running));
-    json_object_set_new(object, "queued", json_integer(status->queued));
-    json_object_set_new(object, "takes_work", json_boolean(status->takes_work));
-    json_object_set_new(object, "drained", json_boolean(status->drained));
-    json_object_set_new(object, "isolated", json_boolean(status->isolated));
-    json_object_set_new(object, "clock_trusted", json_boolean(status->clock_trusted));
-    json_object_set_new(object, "time", document_time(status->wall_ms));
-    json_object_set_new(object, "confined", json_string(print_confined(status->confined)));
-    json_object_set_new(object, "storage", json_string(STORAGE[status->storage]));
-    json_object_set_new(object, "stored_bytes", document_number(size_bytes));
-    json_object_set_new(object, "generation", document_number(status->generation));
-    json_object_set_new(object, "up_ms", document_number(status->up_ms));
-    json_object_set_new(object, "authority_number", document_number(status->authority_number));
-    json_object_set_new(object, "authority_head",
-                        document_hex(&status->authority_head, sizeof status->authority_head));
-    json_object_set_new(object, "table_digest",
-                        document_hex(&status->table_digest, sizeof status->table_digest));
-    json_object_set_new(object, "records", json_integer(status->records));
-    json_object_set_new(object, "repair_bytes", document_number(status->repair_bytes));
-    json_object_set_new(object, "rejected", document_number(status->rejected));
-    json_object_set_new(object, "problems", document_texts(status->problems, status->problem_count));
+    json_t *object = reply_json(reply, NULL);
+    json_object_set_new(object, "stored_bytes", document_number(stored_bytes(directory)));
     document_print(object);
 }
 
@@ -316,7 +280,7 @@ int commands_status(const struct command_line *line)
     if (status == COMMAND_DONE) {
         status = (int)client.end.exit_status; // whether something needs a person
         if (command_line_has(line, "json"))
-            print_status_document(&reply.is.status, stored_bytes(client.directory));
+            print_status_document(&reply, client.directory);
         else
             print_overview(&reply.is.status, client.directory, until_ms);
         if (command_line_has(line, "node") && !command_line_has(line, "json"))

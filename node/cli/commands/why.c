@@ -25,6 +25,7 @@
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/cause/upstream.h"
 #include "node/io/clock.h"
+#include "node/io/json/reply_json.h"
 #include "proto/definition.h"
 
 // ---- which of the jobs it comes after ended otherwise ----
@@ -169,9 +170,8 @@ static void take_story(struct telling *telling, const struct control_story *stor
 {
     const struct zone *zone = telling->zone.zone;
     if (telling->is_json) {
-        json_array_append_new(telling->story,
-                              json_pack("{s:o, s:o, s:o}", "at", document_time(story->at_ms), "node",
-                                        document_text(story->node), "what", document_text(story->what)));
+        const struct control_reply reply = {.kind = CONTROL_REPLY_STORY, .is.story = *story};
+        json_array_append_new(telling->story, reply_json(&reply, NULL));
         return;
     }
     if (!telling->is_all && is_bookkeeping(telling, story->what))
@@ -279,27 +279,14 @@ static void print_screen(const struct telling *telling)
 
 static void print_document(struct telling *telling, const struct control_reply *end)
 {
-    const struct control_why *why = &telling->why;
-    json_t *object = json_object();
-    json_object_set_new(object, "job", document_text(name_short_job(why->job)));
-    json_object_set_new(object, "due", document_time(why->due_ms));
+    struct control_reply reply = {.kind = CONTROL_REPLY_WHY, .is.why = telling->why};
+    if (telling->upstream.is_found && !telling->why.is_due)
+        reply.is.why.reason = telling->upstream.text;
+    json_t *object = reply_json(&reply, NULL);
     json_object_set_new(object, "zone", document_text(telling->zone.name));
     json_object_set_new(object, "note", document_text_or_null(telling->note));
-    json_object_set_new(object, "is_due", json_boolean(why->is_due));
-    json_object_set_new(object, "before", document_time(why->before_ms));
-    json_object_set_new(object, "after", document_time(why->after_ms));
-    json_object_set_new(object, "outcome", why->is_due ? document_outcome(why->status) : json_null());
-    json_object_set_new(object, "reason",
-                        document_text_or_null(telling->upstream.is_found && !why->is_due
-                                                  ? telling->upstream.text
-                                                  : why->reason));
     json_object_set_new(object, "upstream", why_upstream_document(&telling->upstream));
-    json_object_set_new(object, "owner", document_text_or_null(why->owner));
-    json_object_set_new(object, "node", document_text_or_null(why->node));
-    json_object_set_new(object, "run", why->has_run ? document_hex(&why->run, sizeof why->run) : json_null());
-    json_object_set_new(object, "trigger",
-                        why->is_due ? document_trigger(why->trigger, why->trigger_text) : json_null());
-    json_object_set_new(object, "queue", turn_document(telling->turn));
+    json_object_set_new(object, "queue", reply_json_turn(telling->turn));
     json_object_set_new(object, "parts", part_rows_document(&telling->parts));
     json_object_set_new(object, "story", json_incref(telling->story));
     json_object_set_new(object, "complete", json_boolean(end->complete));

@@ -6,6 +6,7 @@
 #include "node/cli/job/yaml_writer.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/duration.h"
+#include "node/core/calendar/text/job_text.h"
 #include "node/core/calendar/text/phrase.h"
 
 static const char SHARDS[] = "shards ";
@@ -142,14 +143,6 @@ const char *job_spread_find_fault(const struct definition *definition)
 
 // ---- telling ----
 
-struct print_text job_spread_word(const struct definition *definition)
-{
-    const struct parts *parts = &definition->parts;
-    if (parts->count)
-        return print_format("%s%u", parts->kind == PARTS_SHARDS ? SHARDS : "", (unsigned)parts->count);
-    return print_format("%s", parts->kind || definition->spread == DEFINITION_SPREAD_ALL ? "all" : "one");
-}
-
 static struct print_text describe_batch(const struct parts *parts)
 {
     return parts->batch_percent ? print_format("%u%%", (unsigned)parts->batch_percent)
@@ -163,7 +156,7 @@ void job_spread_print(struct buffer *out, const struct definition *definition)
     if (!parts->kind && definition->spread == DEFINITION_SPREAD_ONE)
         return;
     yaml_writer_key(out, "spread");
-    buffer_add_format(out, "%s\n", job_spread_word(definition).text);
+    buffer_add_format(out, "%s\n", job_text_spread(definition).text);
     if (parts->kind != PARTS_ROLLING)
         return;
     yaml_writer_key(out, "rolling");

@@ -18,7 +18,6 @@ bool job_spread_read_rolling(struct job_reading *reading, const struct job_file_
 const char *job_spread_find_fault(const struct definition *definition);
 
 void job_spread_print(struct buffer *out, const struct definition *definition); // both keys, for a file
-struct print_text job_spread_word(const struct definition *definition);         // what stands behind `spread`
 
 enum { JOB_SPREAD_TEXT_ROOM = 256 };
 

@@ -5,6 +5,7 @@
 
 #include "node/cli/output/grid.h"
 #include "node/cli/output/print.h"
+#include "node/io/json/reply_json.h"
 
 enum { SHOWN_ID_SIZE = 4 };
 
@@ -13,10 +14,10 @@ void part_rows_add(struct part_rows *parts, const struct control_run *row)
     struct control_run *kept = APPEND(parts->rows, parts->count, parts->capacity);
     parts->texts.ceiling = SIZE_MAX;
     *kept = *row;
-    kept->node = arena_text(&parts->texts, bytes_of_text(row->node));
-    kept->reason = arena_text(&parts->texts, bytes_of_text(row->reason));
-    kept->part_text = arena_text(&parts->texts, bytes_of_text(row->part_text));
-    kept->job = kept->owner = kept->trigger_text = "";
+    const char **texts[] = {&kept->job,    &kept->owner,        &kept->node,
+                            &kept->reason, &kept->trigger_text, &kept->part_text};
+    for (size_t i = 0; i < COUNT_OF(texts); i++)
+        *texts[i] = arena_text(&parts->texts, bytes_of_text(*texts[i]));
 }
 
 static int compare_nodes(const void *a, const void *b)
@@ -61,32 +62,10 @@ void part_rows_print(const struct part_rows *parts)
     grid_deinit(&grid);
 }
 
-void part_rows_name(json_t *object, const struct control_run *row)
-{
-    json_object_set_new(object, "part", document_text_or_null(row->part_text));
-    json_object_set_new(object, "shard", row->part_number ? json_integer(row->part_number - 1) : json_null());
-}
-
-static json_t *row_document(const struct control_run *row)
-{
-    json_t *object = json_object();
-    part_rows_name(object, row);
-    json_object_set_new(object, "run", row->has_run ? document_hex(&row->run, sizeof row->run) : json_null());
-    json_object_set_new(object, "attempt", document_number(row->attempt));
-    json_object_set_new(object, "node", document_text_or_null(row->node));
-    json_object_set_new(object, "outcome", document_outcome(row->status));
-    json_object_set_new(object, "reason", document_text_or_null(row->reason));
-    json_object_set_new(object, "started", document_time(row->started_ms));
-    json_object_set_new(object, "ended", document_time(row->ended_ms));
-    json_object_set_new(object, "exit_code",
-                        row->exit_code >= 0 ? json_integer(row->exit_code) : json_null());
-    return object;
-}
-
 json_t *part_rows_document(const struct part_rows *parts)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < parts->count; i++)
-        json_array_append_new(list, row_document(&parts->rows[i]));
+        json_array_append_new(list, reply_json_run(&parts->rows[i]));
     return list;
 }

@@ -6,7 +6,7 @@
 #include "proto/control.h"
 
 struct part_rows {            // zeroed at first
-    struct control_run *rows; // owned; of their texts node, reason and part_text are kept
+    struct control_run *rows; // owned; their strings are in `texts`
     size_t count, capacity;
     struct arena texts;
 };
@@ -17,7 +17,5 @@ void part_rows_deinit(struct part_rows *parts);
 
 void part_rows_print(const struct part_rows *parts); // a table; without parts nothing
 json_t *part_rows_document(const struct part_rows *parts);
-// Sets `part`, its name, and `shard`, what its command is told; null where it has none.
-void part_rows_name(json_t *object, const struct control_run *row);
 
 #endif

@@ -1,10 +1,9 @@
-// turn.h - a run in the queue of a node, and what the node has, in words and for scripts.
+// turn.h - a run in the queue of a node, and what the node has, as text.
 //
 // A predicted time that rests on a length nobody knows is a guess: "about" in a sentence, ~ in a table.
 #ifndef NODE_CLI_OUTPUT_TURN_H
 #define NODE_CLI_OUTPUT_TURN_H
 
-#include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "proto/control.h"
@@ -29,9 +28,5 @@ struct print_text turn_behind(const struct control_turn *turn); // "backup (80)"
 
 // Appends "slots 1/8, gpu 1/1, cpu 0/2, memory 0/3.8G" and the end of the text; what is in use comes first.
 void turn_print_used(const struct control_queue *queue, struct buffer *out);
-
-json_t *turn_document(const struct control_turn *turn); // null for NULL
-// An amount by each name; cpu in cores, memory in bytes.
-json_t *turn_resources_document(const struct resources *resources);
 
 #endif

@@ -1,7 +1,7 @@
 // format.h - how the replies of one answer become the body of one response.
 //
-//   format_json    {"replies":[{"run":{...}},{"story":{...}}],"end":{"exit_status":0,...}}
-//   format_events  server-sent events: the name of the part and its JSON, and at last the event `end`
+//   format_json    {"replies":[{"run":{...}},...],"end":{"exit_status":0,...}}; objects from node/io/json
+//   format_events  the same objects as server-sent events, not nested, followed by the event `end`
 //   format_text    what a run wrote, as it is
 //   format_openmetrics, format_prometheus: meters and standings, in the new and the old text format
 //   (openmetrics.c)

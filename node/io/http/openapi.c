@@ -3,20 +3,21 @@
 #include <string.h>
 
 #include "node/io/http/route.h"
+#include "node/io/json/reply_json.h"
 
 static const struct {
     unsigned status;
     const char *meaning;
 } REFUSALS[] = {
-    {400, "The request cannot mean anything"},
+    {400, "The request is invalid"},
     {401, "The token is missing or wrong"},
-    {403, "The Origin is another"},
+    {403, "The Origin header does not match this host"},
     {404, "There is no such job, run or node"},
-    {409, "It cannot be done now, or a record was refused"},
+    {409, "The operation failed, or a record was rejected"},
     {413, "The body is too large"},
-    {429, "Too many ask at once"},
-    {431, "The head is too large"},
-    {503, "The agent does not answer"},
+    {429, "Too many concurrent requests"},
+    {431, "The request headers are too large"},
+    {503, "The agent is not responding"},
 };
 
 // Written with ' for ", which no text here has.
@@ -38,11 +39,11 @@ static void add_reply(struct buffer *out, uint32_t replies)
     add(out,
         "{'type':'object','minProperties':1,'maxProperties':1,'additionalProperties':false,'properties':{");
     for (int kind = CONTROL_REPLY_END + 1; kind <= CONTROL_REPLY_KIND_MAX; kind++) {
-        const char *name = control_reply_name((enum control_reply_kind)kind);
+        const char *name = reply_json_name((enum control_reply_kind)kind);
         if (!(replies >> kind & 1))
             continue;
         buffer_add_format(out, "%s\"%s\":", count++ ? "," : "", name);
-        add_reference(out, "schemas", kind == CONTROL_REPLY_RECORD ? "record/properties/record" : name);
+        add_reference(out, "schemas", name);
     }
     add(out, "}}");
 }
@@ -60,12 +61,12 @@ static void add_answer(struct buffer *out, uint32_t replies)
 static void add_success(struct buffer *out, const struct route *route)
 {
     add(out, "'200':{'description':'");
-    add(out, route->format == &format_events ? "Server-sent events, each with a schema of its name:"
-                                             : "The answer");
+    add(out,
+        route->format == &format_events ? "Server-sent events, each named after its schema:" : "Success");
     for (int kind = CONTROL_REPLY_END; route->format == &format_events && kind <= CONTROL_REPLY_KIND_MAX;
          kind++)
         if (kind == CONTROL_REPLY_END || route->replies >> kind & 1)
-            buffer_add_format(out, " %s", control_reply_name((enum control_reply_kind)kind));
+            buffer_add_format(out, " %s", reply_json_name((enum control_reply_kind)kind));
     buffer_add_format(out, "\",\"content\":{\"%.*s\":{", (int)strcspn(route->format->type, ";"),
                       route->format->type);
     if (route->format == &format_json) {
@@ -118,7 +119,7 @@ static void add_components(struct buffer *out)
 {
     add(out, "'securitySchemes':{'token':{'type':'http','scheme':'bearer'}},"
              "'parameters':{'fields':{'name':'fields','in':'query','schema':{'type':'string'},"
-             "'description':'of each reply these fields alone, with commas between them'}},'responses':{");
+             "'description':'Comma-separated keys to include in each object'}},'responses':{");
     for (size_t i = 0; i < COUNT_OF(REFUSALS); i++)
         buffer_add_format(out,
                           "%s\"%u\":{\"description\":\"%s\",\"content\":{\"application/json\":"
@@ -127,8 +128,8 @@ static void add_components(struct buffer *out)
     add(out, "},'schemas':{'refusal':");
     add_answer(out, UINT32_MAX);
     for (int kind = CONTROL_REPLY_END; kind <= CONTROL_REPLY_KIND_MAX; kind++) {
-        buffer_add_format(out, ",\n\"%s\":", control_reply_name((enum control_reply_kind)kind));
-        control_reply_schema((enum control_reply_kind)kind, out);
+        buffer_add_format(out, ",\n\"%s\":", reply_json_name((enum control_reply_kind)kind));
+        document_append(reply_json_schema((enum control_reply_kind)kind), out);
     }
     add(out, "}");
 }
@@ -137,8 +138,8 @@ void openapi_write(struct buffer *out)
 {
     add(out,
         "{'openapi':'3.1.0','info':{'title':'katydid','version':'" KATYDID_VERSION "','description':"
-        "'Any node answers for the fleet. Times are unix milliseconds, and 0 is none. An answer names the "
-        "nodes that could not be asked in end.unreachable.'},'security':[{'token':[]}],'paths':{");
+        "'Any node answers for the whole fleet. The objects are those that `katydid COMMAND --json` prints. "
+        "end.unreachable lists the nodes that could not be queried.'},'security':[{'token':[]}],'paths':{");
     for (size_t i = 0; route_at(i); i++) {
         add(out, i ? ",\n" : "\n");
         add_route(out, route_at(i));

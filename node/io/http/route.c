@@ -10,99 +10,99 @@
 #define JSON(kind, replies)   CONTROL_##kind, replies, &format_json, ROUTE_ENDS
 #define TAKES(name, meaning)  {name, meaning, false}
 #define NEEDS(name, meaning)  {name, meaning, true}
-#define LOCAL                 TAKES("local", "ask no other node")
-#define LIMIT                 TAKES("limit", "so many at most")
-#define AFTER                 TAKES("after", "the next page: jobs whose names come after this one")
-#define OF_RUN                TAKES("run", "the id of a run, or how it begins")
-#define OF_LAST_RUN           TAKES("job", "its last run")
-#define WITHOUT_JOBS          TAKES("without_jobs", "the nodes alone, which is quicker")
+#define LOCAL                 TAKES("local", "Do not query other nodes")
+#define LIMIT                 TAKES("limit", "Maximum number of results")
+#define AFTER                 TAKES("after", "For paging: only jobs whose names sort after this one")
+#define OF_JOB                TAKES("job", "Only this job")
+#define OF_RUN                TAKES("run", "A run id, or a prefix of one")
+#define OF_LAST_RUN           TAKES("job", "The last run of this job")
+#define WITHOUT_JOBS          TAKES("without_jobs", "Only the metrics of nodes, which is faster")
 
 static const struct route ROUTES[] = {
-    {"/v1/status", "This node, and what in the fleet needs a person",
+    {"/v1/status", "The status of this node, and the problems in the fleet",
      JSON(STATUS, PART(STATUS)), {LOCAL}},
 
-    {"/v1/members", "The nodes, as this one sees them",
+    {"/v1/members", "All nodes, as seen from this one",
      JSON(MEMBERS, PART(MEMBER)), {{0}}},
 
-    {"/v1/jobs", "The jobs, by name",
+    {"/v1/jobs", "Jobs, sorted by name",
      JSON(JOBS, PART(JOB) | PART(TALLY)),
-     {TAKES("search", "a part of the name, in any case"),
-      TAKES("failed", "those that need a person: they went wrong last, or have a problem"),
-      TAKES("paused", "those that are paused"),
-      TAKES("conflicts", "those that were changed in two places at once"),
-      TAKES("node", "those that it owns"),
-      TAKES("at_ms", "those due until then, the soonest first"),
-      TAKES("limit", "so many at most, and a tally of all that match"),
+     {TAKES("search", "A substring of the name, case-insensitive"),
+      TAKES("failed", "Only jobs that need attention: the last run failed, or there is a problem"),
+      TAKES("paused", "Only paused jobs"),
+      TAKES("conflicts", "Only jobs with conflicting definitions"),
+      TAKES("node", "Only jobs owned by this node"),
+      TAKES("at_ms", "Only jobs due by this time, soonest first"),
+      TAKES("limit", "Maximum number of results; adds a tally of all matches"),
       AFTER, LOCAL}},
 
-    {"/v1/job", "One job, with its pauses and conflicts",
-     JSON(JOB, PART(JOB)), {NEEDS("job", "its name"), LOCAL}},
+    {"/v1/job", "One job, with its next due times",
+     JSON(JOB, PART(JOB)), {NEEDS("job", "The name of the job"), LOCAL}},
 
-    {"/v1/owner", "Who owns a job, and who keeps its records; or who would inherit the jobs of some nodes",
+    {"/v1/owner", "The owner and replicas of a job, or which nodes would take over the jobs of failed nodes",
      JSON(OWNER, PART(OWNER) | PART(TALLY)),
-     {TAKES("job", "its name; else all that `names` own, and a tally"),
-      TAKES("names", "as if these nodes were dead"),
-      TAKES("failed", "those that nobody would inherit"),
+     {TAKES("job", "The name of the job. Default: all jobs owned by `names`, and a tally"),
+      TAKES("names", "Assume that these nodes are offline"),
+      TAKES("failed", "Only jobs that no other node could take over"),
       AFTER, LIMIT}},
 
-    {"/v1/queue", "What runs and waits on each node, and how many jobs it owns",
-     JSON(QUEUE, PART(QUEUE) | PART(TURN)),
-     {TAKES("job", "of this job alone"),
-      TAKES("names", "of these nodes alone"),
-      TAKES("limit", "runs of each node"),
+    {"/v1/queue", "The running and waiting runs of each node",
+     JSON(QUEUE, PART(QUEUE)),
+     {OF_JOB,
+      TAKES("names", "Only these nodes"),
+      TAKES("limit", "Maximum number of runs per node"),
       LOCAL}},
 
-    {"/v1/runs", "What became of each due time, the newest first",
+    {"/v1/runs", "The outcome of each due time, newest first",
      JSON(RUNS, PART(RUN)),
-     {TAKES("job", "of this job alone"),
-      TAKES("since_ms", "due since then"),
-      TAKES("until_ms", "due until then: a page of about `limit`; "
-                        "the end's next_ms is this for the next page"),
-      TAKES("failed", "those that did not end well"),
-      TAKES("duplicates", "those that ran more than once"),
-      TAKES("keepers", "with `job`: ask only who keeps its records now; "
-                       "cheap in a large fleet, and may lack the latest"),
+     {OF_JOB,
+      TAKES("since_ms", "Due at or after this time"),
+      TAKES("until_ms", "Due at or before this time. Returns a page of about `limit` runs; "
+                        "pass end.next_ms for the next page"),
+      TAKES("failed", "Only runs whose outcome is not ok"),
+      TAKES("duplicates", "Only due times that ran more than once"),
+      TAKES("keepers", "With `job`: query only its current replicas. "
+                       "Cheaper in a large fleet, but may miss the latest runs"),
       OF_RUN, LIMIT, LOCAL}},
 
-    {"/v1/story", "What the nodes noted: take-overs, starts, who lost sight of whom; the oldest first",
+    {"/v1/story", "The event log, oldest first: takeovers, agent starts, nodes going offline",
      JSON(STORY, PART(STORY)),
-     {TAKES("job", "of this job, and of the nodes"),
-      TAKES("since_ms", "since then; the end's next_ms is this for the next page"),
-      TAKES("until_ms", "until then"),
+     {TAKES("job", "Only entries about this job or about nodes"),
+      TAKES("since_ms", "At or after this time; pass end.next_ms for the next page"),
+      TAKES("until_ms", "At or before this time"),
       LIMIT, LOCAL}},
 
-    {"/v1/why", "The story of a due time",
-     JSON(WHY, PART(WHY) | PART(RUN) | PART(STORY)),
-     {NEEDS("job", "its job"),
-      TAKES("at_ms", "the due time; else the last"),
-      TAKES("run", "one of its runs, where several are due at that time"),
+    {"/v1/why", "The outcome and the event log of one due time",
+     JSON(WHY, PART(WHY)),
+     {NEEDS("job", "The name of the job"),
+      TAKES("at_ms", "The due time. Default: the last one"),
+      TAKES("run", "Selects a run if several were due at that time"),
       LOCAL}},
 
-    {"/v1/logs", "What a run wrote; of a due time with parts, those",
+    {"/v1/logs", "The output of a run; for a fan-out run, its tasks",
      JSON(LOGS, PART(LOG) | PART(RUN)), {OF_LAST_RUN, OF_RUN, LOCAL}},
 
-    {"/v1/logs/text", "What a run wrote, as it is",
+    {"/v1/logs/text", "The output of a run, byte for byte",
      CONTROL_LOGS, 0, &format_text, ROUTE_ENDS, {OF_LAST_RUN, OF_RUN, LOCAL}},
 
-    {"/v1/logs/events", "What a run wrote and writes, until it ends",
+    {"/v1/logs/events", "The output of a run, streamed until the run ends",
      CONTROL_LOGS, PART(LOG) | PART(RUN), &format_events, ROUTE_FOLLOWS, {OF_LAST_RUN, OF_RUN}},
 
-    {"/v1/events", "Runs as they start (unless they are over in a moment) and end, and members and jobs as "
-                   "they change, on any node. Of a job its life (even: deleted), version and pause; of a run "
-                   "what its node knows. `watch` counts what was too much to tell",
+    {"/v1/events", "Changes on all nodes: runs that start (unless they end at once) or end, nodes and jobs. "
+                   "`watch` counts the events that were dropped under load",
      CONTROL_WATCH, PART(WATCH) | PART(RUN) | PART(MEMBER) | PART(JOB), &format_events, ROUTE_BROADCAST,
      {{0}}},
 
-    {"/v1/metrics", "What each node has counted, and how each job fares",
+    {"/v1/metrics", "The counters of each node and the status of each job",
      JSON(METRICS, PART(METER) | PART(STANDING)), {WITHOUT_JOBS, LOCAL}},
 
-    {"/metrics", "The same for Prometheus",
+    {"/metrics", "The metrics in the Prometheus or OpenMetrics text format",
      CONTROL_METRICS, 0, &format_prometheus, ROUTE_ENDS, {WITHOUT_JOBS, LOCAL}},
 
-    {"/v1/authority", "The signed records that say who may sign, and who is a node",
-     JSON(AUTHORITY, PART(RECORD)), {TAKES("from_number", "from this entry on")}},
+    {"/v1/authority", "The signed records that define the operators and the nodes",
+     JSON(AUTHORITY, PART(RECORD)), {TAKES("from_number", "Start at this entry of the authority log")}},
 
-    {"/v1/records", "Hands over records that an operator has signed; answered when they are durable",
+    {"/v1/records", "Submits records signed by an operator; responds once they are on disk",
      JSON(PUT, PART(PUT)), {{0}}},
 };
 // clang-format on

@@ -5,6 +5,7 @@
 #include "node/core/calendar/text/trigger_text.h"
 #include "node/core/calendar/text/wall_time.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum { DAYS_SIZE_MAX = 80 };
@@ -104,4 +105,16 @@ void job_text_where(const struct definition *definition, struct buffer *out)
     add_spread(definition, out->size > start ? ", " : "", out);
     buffer_add_text(out, out->size == start ? "any" : "");
     buffer_add_u8(out, 0);
+}
+
+struct job_text_word job_text_spread(const struct definition *definition)
+{
+    const struct parts *parts = &definition->parts;
+    struct job_text_word word = {"one"};
+    if (parts->count)
+        snprintf(word.text, sizeof word.text, "%s%u", parts->kind == PARTS_SHARDS ? "shards " : "",
+                 (unsigned)parts->count);
+    else if (parts->kind || definition->spread == DEFINITION_SPREAD_ALL)
+        word = (struct job_text_word){"all"};
+    return word;
 }

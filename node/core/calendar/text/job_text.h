@@ -19,4 +19,10 @@ void job_text_when(const struct definition *definition, const struct job_text_re
 // "nas", "role=gateway, all", "any".
 void job_text_where(const struct definition *definition, struct buffer *out);
 
+struct job_text_word {
+    char text[24];
+};
+// Returns the value of the job-file key `spread`: "one", "all", "3" or "shards 8".
+struct job_text_word job_text_spread(const struct definition *definition);
+
 #endif

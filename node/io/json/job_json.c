@@ -1,0 +1,124 @@
+#include "node/io/json/job_json.h"
+
+#include "node/core/calendar/text/job_text.h"
+#include "proto/control.h"
+#include "proto/envelope.h"
+
+static void describe_calendar(struct object out, const struct definition_trigger *trigger)
+{
+    bool is_every = trigger->kind == DEFINITION_EVERY;
+    if (object_has(out, trigger->kind == DEFINITION_CRON))
+        object_text(out, "cron", trigger->expression);
+    if (object_has(out, trigger->kind == DEFINITION_AT))
+        object_times(out, "at", trigger->instants_ms, trigger->instant_count);
+    if (object_has(out, is_every))
+        object_count(out, "every_ms", trigger->period_ms);
+    if (object_has(out, is_every && trigger->from_end))
+        object_text(out, "from", "end");
+    if (object_has(out, is_every && !trigger->from_end))
+        object_time(out, "anchor", trigger->anchor_ms);
+    if (object_has(out, trigger->expires_ms))
+        object_count(out, "expires_ms", trigger->expires_ms);
+}
+
+static void describe_trigger(struct object out, const void *item)
+{
+    const struct definition_trigger *trigger = item;
+    describe_calendar(out, trigger);
+    if (object_has(out, trigger->kind == DEFINITION_EVENT)) {
+        object_job(out, "event", trigger->name);
+        object_text(out, "from", definition_from_words[trigger->from]);
+    }
+    if (object_has(out, trigger->kind == DEFINITION_AFTER)) {
+        object_jobs(out, "after", trigger->jobs, trigger->job_count);
+        object_enum(out, "outcome", OBJECT_WORDS(definition_outcomes), trigger->outcome);
+        object_text(out, "wait", trigger->all ? "all" : "any");
+        object_text(out, "match", trigger->latest ? "latest" : "due");
+    }
+    if (object_has(out, trigger->kind == DEFINITION_BOOT))
+        object_count(out, "boot_delay_ms", trigger->delay_ms);
+    if (object_has(out, trigger->kind == DEFINITION_MEMBER))
+        object_flags(out, "member", definition_member_changes, trigger->changes);
+    if (object_has(out, trigger->kind == DEFINITION_NEWS)) {
+        object_flags(out, "news", definition_subjects, trigger->changes);
+        object_texts(out, "jobs", trigger->jobs, trigger->job_count);
+        object_count(out, "after_ms", trigger->delay_ms);
+    }
+    if (object_has(out, trigger->kind == DEFINITION_FILE)) {
+        object_text(out, "file", trigger->path);
+        if (trigger->name)
+            object_text(out, "match", trigger->name);
+        object_flags(out, "on", definition_file_changes, trigger->changes);
+    }
+    if (object_has(out, trigger->where.count))
+        object_labels(out, "where", &trigger->where);
+    if (object_has(out, trigger->node[0]))
+        object_text(out, "node", trigger->node);
+    if (object_has(out, trigger->quiet_ms))
+        object_count(out, "quiet_for_ms", trigger->quiet_ms);
+    if (object_has(out, trigger->throttle_ms))
+        object_count(out, "throttle_ms", trigger->throttle_ms);
+}
+
+static void describe_definition(struct object out, const struct definition *definition)
+{
+    const struct parts *parts = &definition->parts;
+    object_text(out, "namespace", definition->namespace_name);
+    object_list(out, "triggers", OBJECT_ARRAY(definition->triggers, definition->trigger_count),
+                describe_trigger);
+    object_text(out, "zone", definition->zone);
+    object_labels(out, "where", &definition->where);
+    object_text_or_null(out, "node", definition->node);
+    object_texts(out, "not_node", definition->not_nodes, definition->not_node_count);
+    object_text_or_null(out, "prefer", definition->prefer);
+    object_text(out, "spread", job_text_spread(definition).text);
+    const struct object rolling = object_child_if(out, "rolling", parts->kind == PARTS_ROLLING);
+    object_count(rolling, "canary", parts->canary_count);
+    object_count_if(rolling, "batch", !parts->batch_percent, MAX_OF(parts->batch_count, 1U));
+    object_count_if(rolling, "batch_percent", parts->batch_percent, parts->batch_percent);
+    object_count(rolling, "wait_ms", parts->wait_ms);
+    object_count(rolling, "max_failures_percent", parts->failed_percent);
+}
+
+static void describe_state(struct object out, const struct control_job *job)
+{
+    object_text(out, "when_text", job->when);
+    object_text(out, "where_text", job->where);
+    object_bool(out, "running", job->running);
+    object_text_or_null(out, "owner", job->owner);
+    object_texts(out, "keepers", job->keepers, job->keeper_count);
+    object_time(out, "next", job->paused ? 0 : job->next_ms);
+    if (object_has(out, job->next_time_count))
+        object_times(out, "next_times", job->next_times_ms, job->next_time_count);
+    const struct object last = object_child_if(out, "last", job->last_due_ms);
+    object_time(last, "due", job->last_due_ms);
+    object_outcome(last, "outcome", job->last_status);
+    object_text_or_null(out, "problem", job->problem);
+    object_bool(out, "needs_attention", job->needs_person);
+    object_count(out, "conflict_count", job->conflict_total);
+    if (object_is_requested(out, "signed_definition"))
+        object_base64(out, "signed_definition", job->definition);
+    if (object_is_requested(out, "signed_pauses"))
+        object_blobs(out, "signed_pauses", job->pauses, job->pause_count);
+    if (object_is_requested(out, "signed_conflicts"))
+        object_blobs(out, "signed_conflicts", job->conflicts, job->conflict_count);
+}
+
+void job_json_describe(struct object out, const void *item)
+{
+    const struct control_job *job = item;
+    struct arena arena = {0};
+    struct envelope envelope;
+    struct definition definition = {0};
+    bool is_defined = job->definition.size && envelope_parse(job->definition, &envelope) == 0 &&
+                      definition_decode(envelope.body, &arena, &definition) == 0;
+    object_job(out, "name", job->job);
+    object_count(out, "life", is_defined ? definition.life : job->life);
+    object_count(out, "version", is_defined ? definition.version : job->version);
+    object_bool(out, "paused", job->paused);
+    if (object_has(out, is_defined)) {
+        describe_definition(out, &definition);
+        describe_state(out, job);
+    }
+    arena_deinit(&arena);
+}

@@ -1,0 +1,426 @@
+#include "node/io/json/reply_json.h"
+
+#include "node/io/json/job_json.h"
+
+// Each list is in the order of its enumeration.
+static const char *const MEMBER_STATES[] = {"alive", "suspect", "dead", "left", "unheard"};
+static const char *const CONFINEMENTS[] = {"no", "partly", "full"};
+static const char *const STORAGE_STATES[] = {"ok", "full", "failed"};
+static const char *const MATTERS[] = {"fleet", "node", "clone", "job", "channel", "operator", "more"};
+static const char *const STREAMS[] = {"note", "stdout", "stderr"};
+static const char *const STORY_KINDS[] = {"other", "takeover", "started", "lost", "left", "back"};
+static const char *const TURN_STATES[] = {"waiting", "running", "frozen"};
+static const char *const LENGTH_SOURCES[] = {"unknown", "stated", "learnt"};
+static const char *const PUT_OUTCOMES[] = {"added", "known", "refused"};
+
+// ---- nodes ----
+
+static void describe_finding(struct object out, const void *item)
+{
+    const struct control_problem *finding = item;
+    object_enum(out, "matter", OBJECT_WORDS(MATTERS), finding->matter);
+    object_job(out, "subject", finding->subject);
+    object_text(out, "text", finding->text);
+}
+
+static void describe_status(struct object out, const void *item)
+{
+    const struct control_status *status = item;
+    object_text(out, "node", status->node_name);
+    object_id(out, "id", &status->node, sizeof status->node);
+    object_id(out, "fleet", &status->fleet, sizeof status->fleet);
+    object_text(out, "fleet_name", status->fleet_name);
+    object_text(out, "version", status->version);
+    object_texts(out, "listen", status->listen, status->listen_count);
+    const struct object members = object_child_if(out, "members", true);
+    object_count(members, "alive", status->members_alive);
+    object_count(members, "suspect", status->members_suspect);
+    object_count(members, "dead", status->members_dead);
+    object_count(out, "jobs", status->jobs);
+    object_count(out, "paused", status->jobs_paused);
+    object_count(out, "owned", status->jobs_owned);
+    object_count(out, "running", status->running);
+    object_count(out, "queued", status->queued);
+    object_bool(out, "takes_work", status->takes_work);
+    object_bool(out, "drained", status->drained);
+    object_bool(out, "isolated", status->isolated);
+    object_bool(out, "is_clone", status->is_copy);
+    object_bool(out, "clock_trusted", status->clock_trusted);
+    object_text_or_null(out, "clock_reason", status->clock_reason);
+    object_count_if(out, "clock_error_ms", status->clock_error_ms, status->clock_error_ms);
+    object_count(out, "clock_peers", status->clock_peers);
+    object_integer_if(out, "clock_offset_ms", status->clock_peers, status->clock_offset_ms);
+    object_time(out, "time", status->wall_ms);
+    object_enum(out, "confined", OBJECT_WORDS(CONFINEMENTS), status->confined);
+    object_enum(out, "storage", OBJECT_WORDS(STORAGE_STATES), status->storage);
+    object_count(out, "generation", status->generation);
+    object_count(out, "up_ms", status->up_ms);
+    object_count(out, "authority_number", status->authority_number);
+    object_id(out, "authority_head", &status->authority_head, sizeof status->authority_head);
+    object_id(out, "table_digest", &status->table_digest, sizeof status->table_digest);
+    object_count(out, "records", status->records);
+    object_count(out, "repair_bytes", status->repair_bytes);
+    object_count(out, "rejected", status->rejected);
+    object_texts(out, "problems", status->problems, status->problem_count);
+    object_list(out, "findings", OBJECT_ARRAY(status->findings, status->finding_count), describe_finding);
+}
+
+static void describe_member(struct object out, const void *item)
+{
+    const struct control_member *member = item;
+    object_id(out, "id", &member->node, sizeof member->node);
+    object_text(out, "name", member->name);
+    object_enum(out, "state", OBJECT_WORDS(MEMBER_STATES), member->state);
+    object_text_or_null(out, "address", member->address);
+    object_labels(out, "labels", &member->labels);
+    object_resources(out, "capacity", &member->capacity);
+    object_bool(out, "self", member->self);
+    object_integer_if(out, "clock_offset_ms", member->clock_known, member->clock_offset_ms);
+    object_bool(out, "clock_trusted", member->clock_trusted);
+    object_bool(out, "takes_work", member->takes_work);
+    object_bool(out, "isolated", member->isolated);
+    object_enum(out, "confined", OBJECT_WORDS(CONFINEMENTS), member->confined);
+    object_text(out, "version", member->version);
+    object_count(out, "generation", member->generation);
+    object_count(out, "silent_ms", member->silent_ms);
+    object_text_or_null(out, "clone_address", member->copy_address);
+    object_bool(out, "tcp_only", member->only_streams);
+    object_bool(out, "missing_time_zones", member->lacks_zones);
+}
+
+// ---- runs ----
+
+static void describe_trigger(struct object out, bool is_due, uint16_t index, const char *text)
+{
+    const struct object trigger = object_child_if(out, "trigger", is_due && index != UINT16_MAX);
+    object_count(trigger, "index", index);
+    object_text_or_null(trigger, "text", text);
+}
+
+// Unsigned arithmetic, because the decoder does not bound these times.
+static void describe_error(struct object out, const char *key, int64_t at_ms, int64_t predicted_ms)
+{
+    object_integer_if(out, key, at_ms && predicted_ms, (int64_t)((uint64_t)at_ms - (uint64_t)predicted_ms));
+}
+
+static void describe_usage(struct object out, const struct control_run *run)
+{
+    const struct ledger_usage *usage = &run->usage;
+    object_integer_if(out, "took_ms", control_run_took_ms(run) >= 0, control_run_took_ms(run));
+    object_count(out, "waited_ms", usage->waited_ms);
+    object_count(out, "frozen_ms", usage->frozen_ms);
+    object_count(out, "cpu_ms", usage->cpu_ms);
+    object_count(out, "memory_bytes", usage->memory_bytes);
+    object_count(out, "written_bytes", usage->written_bytes);
+    object_time(out, "predicted_start", usage->predicted_start_ms);
+    object_time(out, "predicted_end", usage->predicted_end_ms);
+    describe_error(out, "start_error_ms", run->started_ms, usage->predicted_start_ms);
+    describe_error(out, "end_error_ms", run->ended_ms, usage->predicted_end_ms);
+}
+
+static void describe_run(struct object out, const void *item)
+{
+    const struct control_run *run = item;
+    object_id(out, "run", run->has_run ? &run->run : NULL, sizeof run->run);
+    object_job(out, "job", run->job);
+    object_time(out, "due", run->due_ms);
+    if (object_has(out, run->count > 1)) {
+        object_time(out, "last_due", run->last_due_ms);
+        object_count(out, "count", run->count);
+        object_count(out, "step_ms", run->step_ms);
+    }
+    object_count(out, "jitter_ms", run->jitter_ms);
+    object_count(out, "attempt", run->attempt);
+    object_text_or_null(out, "owner", run->owner);
+    object_text_or_null(out, "node", run->node);
+    object_outcome(out, "outcome", run->status);
+    object_text_or_null(out, "reason", run->reason);
+    object_time(out, "claimed", run->claimed_ms);
+    object_time(out, "started", run->started_ms);
+    object_time(out, "ended", run->ended_ms);
+    object_integer_if(out, "exit_code", run->ended_ms && run->exit_code >= 0, run->exit_code);
+    object_integer_if(out, "signal", run->signal, run->signal);
+    object_count(out, "copies", run->copies);
+    object_count(out, "output_bytes", run->output_bytes);
+    describe_trigger(out, true, run->trigger, run->trigger_text);
+    object_bool(out, "by_order", run->trigger == UINT16_MAX);
+    object_id(out, "cause", hash_is_zero(&run->cause) ? NULL : &run->cause, sizeof run->cause);
+    object_id(out, "duplicate_of", run->is_duplicate ? &run->duplicate_of : NULL, sizeof run->duplicate_of);
+    object_count(out, "duplicate_count", run->duplicate_count);
+    describe_usage(out, run);
+    object_text_or_null(out, "part", run->part_text);
+    object_count_if(out, "shard", run->part_number, run->part_number - 1);
+    // Event streams send tasks separately and `failed` filters them, so `parts` does not imply these two.
+    object_bool(out, "is_part", run->is_part);
+    object_count(out, "part_count", run->part_count);
+    object_placeholder(out, "parts", "run");
+}
+
+static void describe_log(struct object out, const void *item)
+{
+    const struct control_log *log = item;
+    object_id(out, "run", &log->run, sizeof log->run);
+    object_count(out, "offset", log->offset);
+    object_enum(out, "stream", OBJECT_WORDS(STREAMS), log->stream);
+    object_time(out, "at", log->at_ms);
+    object_bytes(out, "data", log->data);
+    if (object_is_requested(out, "data_base64"))
+        object_base64(out, "data_base64", log->data);
+}
+
+static void describe_story(struct object out, const void *item)
+{
+    const struct control_story *entry = item;
+    object_time(out, "at", entry->at_ms);
+    object_text(out, "node", entry->node);
+    object_text(out, "what", entry->what);
+    object_job(out, "job", entry->job);
+    object_enum(out, "kind", OBJECT_WORDS(STORY_KINDS), entry->kind);
+    object_text_or_null(out, "about", entry->about);
+}
+
+static void describe_why(struct object out, const void *item)
+{
+    const struct control_why *why = item;
+    object_job(out, "job", why->job);
+    object_time(out, "due", why->due_ms);
+    object_bool(out, "is_due", why->is_due);
+    object_time(out, "before", why->before_ms);
+    object_time(out, "after", why->after_ms);
+    object_outcome(out, "outcome", why->is_due ? why->status : LEDGER_OPEN);
+    object_text_or_null(out, "reason", why->reason);
+    object_text_or_null(out, "owner", why->owner);
+    object_text_or_null(out, "node", why->node);
+    object_id(out, "run", why->has_run ? &why->run : NULL, sizeof why->run);
+    describe_trigger(out, why->is_due, why->trigger, why->trigger_text);
+    object_placeholder(out, "parts", "run");
+    object_placeholder(out, "story", "story");
+}
+
+// ---- ownership and queues ----
+
+static void describe_owner(struct object out, const void *item)
+{
+    const struct control_owner *owner = item;
+    object_job(out, "job", owner->job);
+    object_text_or_null(out, "owner", owner->owner);
+    object_texts(out, "keepers", owner->keepers, owner->keeper_count);
+    object_bool(out, "per_node", owner->is_each);
+}
+
+static void describe_tally(struct object out, const void *item)
+{
+    const struct control_tally *tally = item;
+    object_count(out, "job_count", tally->job_count);
+    object_count(out, "match_count", tally->match_count);
+    object_count(out, "orphan_count", tally->orphan_count);
+}
+
+static void describe_queue(struct object out, const void *item)
+{
+    const struct control_queue *queue = item;
+    object_text(out, "node", queue->node);
+    object_text(out, "discipline", queue->discipline);
+    object_bool(out, "is_own", queue->is_own);
+    object_resources(out, "capacity", &queue->capacity);
+    object_resources(out, "used", &queue->used);
+    object_count(out, "running", queue->running);
+    object_count(out, "frozen", queue->frozen);
+    object_count(out, "waiting", queue->waiting);
+    object_count(out, "jobs_owned", queue->jobs_owned);
+    object_placeholder(out, "runs", "turn");
+    // The number of runs that `runs` does not list: reply_json_nest() counts it down.
+    object_count(out, "more", (uint64_t)queue->running + queue->frozen + queue->waiting);
+}
+
+static void describe_turn(struct object out, const void *item)
+{
+    const struct control_turn *turn = item;
+    bool is_behind = turn->behind && turn->behind[0], has_group = turn->group[0];
+    object_id(out, "run", &turn->run, sizeof turn->run);
+    object_job(out, "job", turn->job);
+    object_text(out, "node", turn->node);
+    object_enum(out, "state", OBJECT_WORDS(TURN_STATES), turn->state);
+    object_count(out, "priority", turn->priority);
+    object_time(out, "due", turn->due_ms);
+    object_count(out, "waited_ms", turn->waited_ms);
+    object_count(out, "ran_ms", turn->ran_ms);
+    object_count(out, "frozen_ms", turn->frozen_ms);
+    object_count_if(out, "length_ms", turn->length_from != CONTROL_LENGTH_UNKNOWN, turn->length_ms);
+    object_count_if(out, "spread_ms", turn->length_from == CONTROL_LENGTH_LEARNT, turn->spread_ms);
+    object_enum(out, "length_from", OBJECT_WORDS(LENGTH_SOURCES), turn->length_from);
+    object_time(out, "start", turn->start_ms);
+    object_time(out, "end", turn->end_ms);
+    object_bool(out, "is_guess", turn->is_guess);
+    object_job(out, "behind", turn->behind);
+    object_count_if(out, "behind_priority", is_behind && !has_group, turn->behind_priority);
+    object_text_or_null(out, "group", turn->group);
+    object_count_if(out, "group_limit", has_group, turn->group_limit);
+    object_count_if(out, "group_held", has_group, turn->group_held);
+    object_text_or_null(out, "group_awaited", turn->group_awaited);
+}
+
+// ---- metrics ----
+
+static void describe_outcome_count(struct object out, const void *item)
+{
+    const struct control_count *count = item;
+    object_outcome(out, "outcome", count->outcome);
+    object_text(out, "reason", count->reason);
+    object_count(out, "count", count->count);
+}
+
+static void describe_traffic(struct object out, const void *item)
+{
+    const struct control_traffic *traffic = item;
+    object_text(out, "name", traffic->name);
+    object_count(out, "sent_bytes", traffic->sent_bytes);
+    object_count(out, "received_bytes", traffic->received_bytes);
+}
+
+static void describe_meter(struct object out, const void *item)
+{
+    const struct control_meter *meter = item;
+    object_text(out, "node", meter->node);
+    object_enum(out, "state", OBJECT_WORDS(MEMBER_STATES), meter->state);
+    object_text(out, "version", meter->version);
+    object_bool(out, "answered", meter->answered);
+    object_count(out, "up_ms", meter->up_ms);
+    object_bool(out, "takes_work", meter->takes_work);
+    object_bool(out, "clock_trusted", meter->clock_trusted);
+    object_integer_if(out, "clock_offset_ms", meter->answered, meter->clock_offset_ms);
+    object_count(out, "members_alive", meter->members_alive);
+    object_count(out, "members_suspect", meter->members_suspect);
+    object_count(out, "members_dead", meter->members_dead);
+    object_count(out, "jobs_owned", meter->jobs_owned);
+    object_count(out, "running", meter->running);
+    object_count(out, "waiting", meter->waiting);
+    object_enum(out, "storage", OBJECT_WORDS(STORAGE_STATES), meter->storage);
+    object_count(out, "storage_bytes", meter->storage_bytes);
+    object_count(out, "storage_max_bytes", meter->storage_max_bytes);
+    object_count(out, "disk_free_bytes", meter->disk_free_bytes);
+    object_count(out, "takeovers", meter->takeovers);
+    object_count(out, "rejected", meter->rejected);
+    object_list(out, "outcomes", OBJECT_ARRAY(meter->outcomes, meter->outcome_count), describe_outcome_count);
+    object_counts(out, "late_counts", meter->late_counts, meter->late_bucket_count);
+    object_count(out, "late_sum_ms", meter->late_sum_ms);
+    object_list(out, "traffic", OBJECT_ARRAY(meter->traffic, meter->traffic_count), describe_traffic);
+}
+
+static void describe_standing(struct object out, const void *item)
+{
+    const struct control_standing *standing = item;
+    object_job(out, "job", standing->job);
+    object_bool(out, "paused", standing->paused);
+    object_bool(out, "known", standing->known);
+    object_count(out, "failing", standing->failing);
+    object_time(out, "last_success", standing->last_success_ms);
+    object_time(out, "last_failure", standing->last_failure_ms);
+    object_outcome(out, "last_failure_outcome", standing->last_failure);
+}
+
+// ---- the rest ----
+
+static void describe_record(struct object out, const void *item)
+{
+    object_base64(out, "envelope", *(const struct bytes *)item);
+}
+
+static void describe_put(struct object out, const void *item)
+{
+    const struct control_put *put = item;
+    object_id(out, "record", hash_is_zero(&put->record) ? NULL : &put->record, sizeof put->record);
+    object_enum(out, "outcome", OBJECT_WORDS(PUT_OUTCOMES), (unsigned)put->outcome - CONTROL_PUT_ADDED);
+    object_text_or_null(out, "text", put->text);
+}
+
+static void describe_watch(struct object out, const void *item)
+{
+    const struct control_watch *watch = item;
+    object_time(out, "time", watch->wall_ms);
+    object_count(out, "left_out_count", watch->left_out_count);
+}
+
+static void describe_end(struct object out, const void *item)
+{
+    const struct control_reply *end = item;
+    object_count(out, "exit_status", end->exit_status);
+    object_text(out, "text", end->text);
+    object_bool(out, "complete", end->complete);
+    object_texts(out, "unreachable", end->unreachable, end->unreachable_count);
+    object_integer_if(out, "next_ms", end->next_ms, end->next_ms);
+}
+
+static const struct {
+    const char *name;
+    object_description *describe;
+} KINDS[CONTROL_REPLY_KIND_MAX + 1] = {
+    [CONTROL_REPLY_END] = {"end", describe_end},
+    [CONTROL_REPLY_STATUS] = {"status", describe_status},
+    [CONTROL_REPLY_MEMBER] = {"member", describe_member},
+    [CONTROL_REPLY_RECORD] = {"record", describe_record},
+    [CONTROL_REPLY_PUT] = {"put", describe_put},
+    [CONTROL_REPLY_JOB] = {"job", job_json_describe},
+    [CONTROL_REPLY_RUN] = {"run", describe_run},
+    [CONTROL_REPLY_LOG] = {"log", describe_log},
+    [CONTROL_REPLY_WHY] = {"why", describe_why},
+    [CONTROL_REPLY_STORY] = {"story", describe_story},
+    [CONTROL_REPLY_OWNER] = {"owner", describe_owner},
+    [CONTROL_REPLY_QUEUE] = {"queue", describe_queue},
+    [CONTROL_REPLY_TURN] = {"turn", describe_turn},
+    [CONTROL_REPLY_TALLY] = {"tally", describe_tally},
+    [CONTROL_REPLY_WATCH] = {"watch", describe_watch},
+    [CONTROL_REPLY_METER] = {"meter", describe_meter},
+    [CONTROL_REPLY_STANDING] = {"standing", describe_standing},
+};
+
+const char *reply_json_name(enum control_reply_kind kind)
+{
+    return KINDS[kind].name;
+}
+
+json_t *reply_json_schema(enum control_reply_kind kind)
+{
+    return object_schema(KINDS[kind].describe, sizeof(struct control_reply));
+}
+
+json_t *reply_json(const struct control_reply *reply, const char *only)
+{
+    return reply->kind == CONTROL_REPLY_END ? object_build(describe_end, reply, NULL)
+                                            : object_build(KINDS[reply->kind].describe, &reply->is, only);
+}
+
+json_t *reply_json_run(const struct control_run *run)
+{
+    return object_build(describe_run, run, NULL);
+}
+
+json_t *reply_json_turn(const struct control_turn *turn)
+{
+    return turn ? object_build(describe_turn, turn, NULL) : json_null();
+}
+
+// Returns the key of the parent's array that holds such a child, or NULL.
+static const char *find_array(enum control_reply_kind parent, const struct control_reply *child)
+{
+    if (child->kind == CONTROL_REPLY_RUN &&
+        (parent == CONTROL_REPLY_WHY || (parent == CONTROL_REPLY_RUN && child->is.run.is_part)))
+        return "parts";
+    if (child->kind == CONTROL_REPLY_STORY && parent == CONTROL_REPLY_WHY)
+        return "story";
+    return child->kind == CONTROL_REPLY_TURN && parent == CONTROL_REPLY_QUEUE ? "runs" : NULL;
+}
+
+bool reply_json_nest(json_t *parent, enum control_reply_kind parent_kind, const struct control_reply *child,
+                     const char *only)
+{
+    const char *key = parent ? find_array(parent_kind, child) : NULL;
+    if (!key)
+        return false;
+    json_t *array = json_object_get(parent, key), *more = json_object_get(parent, "more");
+    if (array) // else `only` leaves it out
+        json_array_append_new(array, reply_json(child, only));
+    if (json_integer_value(more) > 0)
+        json_integer_set(more, json_integer_value(more) - 1);
+    return true;
+}

@@ -1,0 +1,26 @@
+// reply_json.h - the public JSON objects: one for each kind of reply in proto/control.h.
+//
+// `katydid X --json`, the HTTP API, its event streams and its OpenAPI document all come from here. Scripts
+// rely on the keys: add new ones, but never rename or remove one or change its type. docs/http-api.md states
+// the conventions. Functions that return a json_t return a new reference.
+#ifndef NODE_IO_JSON_REPLY_JSON_H
+#define NODE_IO_JSON_REPLY_JSON_H
+
+#include "node/io/json/document.h"
+#include "proto/control.h"
+
+const char *reply_json_name(enum control_reply_kind kind); // "run", "member", ..., "end"
+json_t *reply_json_schema(enum control_reply_kind kind);
+
+// `only` is a comma-separated list of the keys to write; NULL: all. It does not apply to CONTROL_REPLY_END.
+json_t *reply_json(const struct control_reply *reply, const char *only);
+json_t *reply_json_run(const struct control_run *run);
+json_t *reply_json_turn(const struct control_turn *turn); // null for NULL
+
+// Adds `child` to `parent`, the object of an earlier reply, if it belongs there: the tasks of a fan-out run
+// go into `parts`, event-log entries into `story`, queue entries into `runs`. Returns false if the child is a
+// top-level object instead. `parent` may be NULL.
+bool reply_json_nest(json_t *parent, enum control_reply_kind parent_kind, const struct control_reply *child,
+                     const char *only);
+
+#endif
