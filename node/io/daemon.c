@@ -144,10 +144,10 @@ static void perform(struct daemon *daemon, const struct effect *effect)
         notice_say(effect->is.notice.level, "%s", effect->is.notice.text);
         return;
     case EFFECT_EXIT:
-        stop(daemon, DAEMON_LEFT);
+        stop(daemon, CHILD_STATUS_LEFT);
         return;
     case EFFECT_AGAIN:
-        stop(daemon, DAEMON_AGAIN);
+        stop(daemon, CHILD_STATUS_CLOCK_BACK);
         return;
     }
 }
@@ -173,7 +173,7 @@ static void runner_lost(struct runner_peer *runner, const char *why)
     struct daemon *daemon = CONTAINER_OF(runner, struct daemon, runner);
     if (!daemon->is_stopping)
         notice_say(EFFECT_INFO, "%s: the network process ends", why);
-    stop(daemon, DAEMON_ENDED);
+    stop(daemon, CHILD_STATUS_ENDED);
 }
 
 static void terminated(uv_signal_t *signal, int number)
@@ -182,7 +182,7 @@ static void terminated(uv_signal_t *signal, int number)
     struct event stopping = {.kind = EVENT_STOPPING};
     (void)number;
     take(&daemon->feed, &stopping);
-    stop(daemon, DAEMON_ENDED);
+    stop(daemon, CHILD_STATUS_ENDED);
 }
 
 // Peers, clients and the runner waited until the core knows what is stored.
@@ -195,7 +195,7 @@ static void open_doors(struct daemon *daemon)
     tcp_start(&daemon->tcp);
     if (udp_start(&daemon->udp)) {
         notice_say(EFFECT_ERROR, "datagrams cannot be received");
-        stop(daemon, DAEMON_FAILED);
+        stop(daemon, CHILD_STATUS_FAILED);
     }
 }
 
@@ -219,7 +219,7 @@ static void check_loaded(struct daemon *daemon, const struct event *event)
         return;
     }
     explain_store(STORE_CORRUPT);
-    stop(daemon, DAEMON_REFUSED);
+    stop(daemon, CHILD_STATUS_REFUSED);
 }
 
 static void balance_output(struct daemon *daemon)
@@ -410,7 +410,7 @@ static int open_store(struct daemon *daemon, uint64_t *ret_generation)
         outcome = store_next_generation(daemon->store, chance, ret_generation);
     if (outcome) {
         explain_store(outcome);
-        return outcome == STORE_FULL ? DAEMON_FAILED : DAEMON_REFUSED;
+        return outcome == STORE_FULL ? CHILD_STATUS_FAILED : CHILD_STATUS_REFUSED;
     }
     return 0;
 }
@@ -465,11 +465,11 @@ static int start_and_run(struct daemon *daemon)
     open_loop(daemon);
     daemon->core = core_new();
     if (!open_rooms(daemon)) {
-        daemon->exit_status = DAEMON_FAILED;
+        daemon->exit_status = CHILD_STATUS_FAILED;
         close_all(daemon);
     } else if (!listen_bind(&daemon->options.wish, &daemon->tcp, &daemon->udp, &daemon->listen)) {
         notice_say(EFFECT_ERROR, "%s", daemon->listen.why);
-        daemon->exit_status = DAEMON_REFUSED;
+        daemon->exit_status = CHILD_STATUS_REFUSED;
         close_all(daemon);
     } else {
         run(daemon, generation);
@@ -492,17 +492,17 @@ int daemon_main(int argc, char **argv)
     signal(SIGINT, SIG_IGN); // Ctrl-C is for the runner, which then tells us
     signal(SIGHUP, SIG_IGN);
     if (sodium_init() < 0)
-        return DAEMON_FAILED;
+        return CHILD_STATUS_FAILED;
     assert(argc >= 2);
     if (!daemon_options_parse((const char *const *)argv + 2, (size_t)argc - 2, &daemon.options)) {
         notice_say(EFFECT_ERROR, "%s", daemon.options.why);
-        return DAEMON_REFUSED;
+        return CHILD_STATUS_REFUSED;
     }
     confine(&daemon.confined);
     if (daemon.confined.confined != MEMBER_CONFINED_FULL)
         notice_say(EFFECT_WARNING, "the network process is not fully confined: %s", daemon.confined.lacks);
     if (!load_keys(&daemon.keys))
-        return DAEMON_REFUSED;
+        return CHILD_STATUS_REFUSED;
     listen_load_ports(CHILD_NET_FD, &daemon.options.wish);
     int exit_status = start_and_run(&daemon);
     agent_keys_wipe(&daemon.keys);

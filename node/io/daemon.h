@@ -13,14 +13,7 @@
 #ifndef NODE_IO_DAEMON_H
 #define NODE_IO_DAEMON_H
 
-enum { // exit status
-    DAEMON_ENDED = 0,
-    DAEMON_FAILED = 1,  // something broke; a new start may help
-    DAEMON_REFUSED = 3, // said why: a port in use, no keys, a damaged store; a new start changes nothing
-    DAEMON_LEFT = 4,    // this node has left its fleet: the agent is to end
-    DAEMON_AGAIN = 5,   // time was ahead and fell back: the next one begins without what was done meanwhile
-};
-
+// Returns the exit status: one of CHILD_STATUS_* (node/io/runner/sandbox/child.h).
 int daemon_main(int argc, char **argv);
 
 #endif

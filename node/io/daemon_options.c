@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/io/socket.h"
+
 struct list {
     const char *option;
     struct address *addresses;
@@ -50,9 +52,9 @@ bool daemon_options_parse(const char *const *words, size_t count, struct daemon_
 {
     *options = (struct daemon_options){0};
     const struct list lists[] = {
-        {"--listen", options->wish.listen, &options->wish.listen_count, LISTEN_PORT_DEFAULT},
+        {"--listen", options->wish.listen, &options->wish.listen_count, SOCKET_PORT_DEFAULT},
         {"--advertise", options->wish.advertise, &options->wish.advertise_count, 0},
-        {"--seed", options->seeds, &options->seed_count, LISTEN_PORT_DEFAULT},
+        {"--seed", options->seeds, &options->seed_count, SOCKET_PORT_DEFAULT},
     };
     for (size_t i = 0; i < count; i += 2) {
         const struct list *list = NULL;

@@ -10,8 +10,8 @@
 
 enum { PORT_TRIES = 8 };
 
-static const struct address any4 = {.ip_size = 4, .port = LISTEN_PORT_DEFAULT};
-static const struct address any6 = {.ip_size = 16, .port = LISTEN_PORT_DEFAULT};
+static const struct address any4 = {.ip_size = 4, .port = SOCKET_PORT_DEFAULT};
+static const struct address any6 = {.ip_size = 16, .port = SOCKET_PORT_DEFAULT};
 
 // The kernel picks a free port for streams; that of datagrams may be taken, then another is picked.
 static int bind_both(const struct address *address, struct tcp *tcp, struct udp *udp,
@@ -227,7 +227,7 @@ size_t listen_load_seeds(int directory, struct address *ret_seeds, size_t room)
         return 0;
     while (count < room && fgets(line, sizeof line, lines)) {
         line[strcspn(line, "\r\n")] = '\0';
-        count += address_parse(line, LISTEN_PORT_DEFAULT, &ret_seeds[count]);
+        count += address_parse(line, SOCKET_PORT_DEFAULT, &ret_seeds[count]);
     }
     fclose(lines);
     return count;

@@ -10,8 +10,6 @@
 #include "node/io/tcp.h"
 #include "node/io/udp.h"
 
-enum { LISTEN_PORT_DEFAULT = 5289 };
-
 struct listen_wish {
     struct address listen[LIMIT_ADDRESS_COUNT_MAX];
     size_t listen_count;

@@ -6,6 +6,8 @@
 
 #include "proto/member.h"
 
+enum { SOCKET_PORT_DEFAULT = 5289 }; // for peers, UDP and TCP
+
 void socket_from_address(const struct address *address, struct sockaddr_storage *ret_system);
 // False for anything but IPv4 and IPv6. An IPv4 address mapped into IPv6 becomes IPv4.
 bool socket_to_address(const struct sockaddr *system, struct address *ret_address) WARN_UNUSED;

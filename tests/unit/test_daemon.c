@@ -220,7 +220,7 @@ static void it_takes_in_what_init_left_and_answers_clients(void **state)
     arena_deinit(&arena);
     assert_true(log_has("listening on 127.0.0.1:"));
     link_deinit(&runner);
-    assert_int_equal(wait_for_end(), DAEMON_ENDED);
+    assert_int_equal(wait_for_end(), CHILD_STATUS_ENDED);
 }
 
 static void what_it_stored_is_there_at_the_next_start(void **state)
@@ -240,7 +240,7 @@ static void what_it_stored_is_there_at_the_next_start(void **state)
             assert_int_equal(wait_for_end(), -1);
         } else {
             kill(process, SIGTERM);
-            assert_int_equal(wait_for_end(), DAEMON_ENDED);
+            assert_int_equal(wait_for_end(), CHILD_STATUS_ENDED);
         }
         link_deinit(&runner);
     }
@@ -257,7 +257,7 @@ static void its_heart_beats_from_the_start_until_all_is_stored(void **state)
         ;
     // The store is closed before the socket: the runner kills whoever closes it.
     assert_int_equal(faccessat(net, "katydid.db-wal", F_OK, 0), -1);
-    assert_int_equal(wait_for_end(), DAEMON_ENDED);
+    assert_int_equal(wait_for_end(), CHILD_STATUS_ENDED);
 }
 
 static void the_runner_is_fed_what_is_stored(void **state)
@@ -282,7 +282,7 @@ static void a_port_in_use_is_refused_with_one_line(void **state)
     assert_true(socket_to_address((struct sockaddr *)&place, &address));
     address_print(&address, text);
     start(text);
-    assert_int_equal(wait_for_end(), DAEMON_REFUSED);
+    assert_int_equal(wait_for_end(), CHILD_STATUS_REFUSED);
     snprintf(expected, sizeof expected,
              "error: cannot listen on %s: another program has this address; end it, or choose another with "
              "--listen\n",
@@ -295,7 +295,7 @@ static void without_keys_it_says_what_to_do(void **state)
     (void)state;
     assert_int_equal(unlinkat(net, "keys", 0), 0);
     start("127.0.0.1:0");
-    assert_int_equal(wait_for_end(), DAEMON_REFUSED);
+    assert_int_equal(wait_for_end(), CHILD_STATUS_REFUSED);
     assert_true(log_has("katydid init"));
 }
 
@@ -306,7 +306,7 @@ static void a_damaged_store_is_refused_with_advice(void **state)
     assert_int_equal(write(file, "this is no database, nor was it ever one", 40), 40);
     close(file);
     start("127.0.0.1:0");
-    assert_int_equal(wait_for_end(), DAEMON_REFUSED);
+    assert_int_equal(wait_for_end(), CHILD_STATUS_REFUSED);
     assert_true(log_has("net/katydid.db is damaged: move it away"));
 }
 

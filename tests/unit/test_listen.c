@@ -41,7 +41,7 @@ static int tear_down(void **state)
 static struct listen_wish wish_for(const char *address)
 {
     struct listen_wish wish = {.listen_count = 1};
-    assert_true(address_parse(address, LISTEN_PORT_DEFAULT, &wish.listen[0]));
+    assert_true(address_parse(address, SOCKET_PORT_DEFAULT, &wish.listen[0]));
     return wish;
 }
 
@@ -187,9 +187,9 @@ static void options_are_addresses_by_name(void **state)
                                  "--advertise", "192.0.2.1",   "--seed",   "192.0.2.2"};
     assert_true(daemon_options_parse(words, COUNT_OF(words), &options));
     assert_int_equal(options.wish.listen_count, 2);
-    assert_int_equal(options.wish.listen[1].port, LISTEN_PORT_DEFAULT);
+    assert_int_equal(options.wish.listen[1].port, SOCKET_PORT_DEFAULT);
     assert_int_equal(options.wish.advertise[0].port, 0);
-    assert_int_equal(options.seeds[0].port, LISTEN_PORT_DEFAULT);
+    assert_int_equal(options.seeds[0].port, SOCKET_PORT_DEFAULT);
 }
 
 static void wrong_options_are_refused_by_name(void **state)

@@ -16,6 +16,7 @@
 #include "node/io/clock.h"
 #include "node/io/daemon.h"
 #include "node/io/runner/disk/agent_dir.h"
+#include "node/io/runner/sandbox/child.h"
 #include "tests/unit/support_attack.h"
 
 #define BIT(kind) (1u << (kind))
@@ -363,7 +364,7 @@ static void a_network_process_cannot_say_that_the_node_left(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = support_attack_define_plain(runner, "job");
-    support_runner_exit(runner, DAEMON_LEFT);
+    support_runner_exit(runner, CHILD_STATUS_LEFT);
     support_runner_connect(runner); // another one
     support_attack_started(runner, &start);
     support_runner_stop(runner, SIGKILL);
@@ -375,7 +376,7 @@ static void a_node_that_a_person_asked_to_leave_ends(void **state)
     struct support_runner *runner = *state;
     int status;
     assert_int_equal(agent_dir_ask_to_leave(runner->directory), 0);
-    support_runner_exit(runner, DAEMON_LEFT);
+    support_runner_exit(runner, CHILD_STATUS_LEFT);
     assert_int_equal(waitpid(runner->pid, &status, 0), runner->pid);
     runner->pid = 0;
     assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 0);
@@ -390,12 +391,12 @@ static void what_a_person_took_back_or_asked_an_earlier_agent_counts_no_more(voi
     struct support_runner *runner = *state;
     assert_int_equal(agent_dir_ask_to_leave(runner->directory), 0);
     agent_dir_take_back_leave(runner->directory);
-    support_runner_exit(runner, DAEMON_LEFT);
+    support_runner_exit(runner, CHILD_STATUS_LEFT);
     support_runner_connect(runner);
     assert_int_equal(agent_dir_ask_to_leave(runner->directory), 0);
     support_runner_stop(runner, SIGKILL);
     support_runner_start(runner);
-    support_runner_exit(runner, DAEMON_LEFT);
+    support_runner_exit(runner, CHILD_STATUS_LEFT);
     support_runner_connect(runner);
 }
 

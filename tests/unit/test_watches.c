@@ -1,5 +1,4 @@
 // test_watches.c - the processes that watch files, as the runner looks after them.
-#include "node/io/runner/runner_state.h"
 #include "node/io/runner/watches.h"
 
 #include <setjmp.h>
@@ -11,8 +10,7 @@
 
 static void a_watcher_whose_pipe_closes_before_it_is_reaped_backs_off(void **state)
 {
-    static struct runner runner;
-    struct watches *watches = &runner.watches;
+    struct watches storage, *watches = &storage;
     int ends[2];
     (void)state;
     assert_int_equal(pipe(ends), 0);
@@ -21,10 +19,10 @@ static void a_watcher_whose_pipe_closes_before_it_is_reaped_backs_off(void **sta
     if (pid == 0)
         _exit(1);
     close(ends[1]);
-    watches_init(watches);
+    watches_init(watches, NULL, NULL);
     *APPEND(watches->items, watches->count, watches->capacity) =
         (struct watches_item){.pid = pid, .output = ends[0]};
-    watches_read(&runner);
+    watches_read(watches);
     assert_int_equal(waitpid(pid, NULL, 0), pid);
     watches_ended(watches, pid, 1);
     assert_true(watches->items[0].retry_ms >= WATCHES_RETRY_MS_MIN);

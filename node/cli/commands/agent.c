@@ -15,6 +15,7 @@
 #include "node/io/capacity.h"
 #include "node/io/http/gate.h"
 #include "node/io/runner/runner.h"
+#include "node/io/store/schema.h"
 
 struct words {
     const char
@@ -192,8 +193,10 @@ int commands_agent(const struct command_line *line)
 {
     struct words words = {0};
     char *directory = place_dir(line);
-    struct runner_options options = {
-        .directory = directory, .policy_file = command_line_find(line, "policy"), .build = KATYDID_VERSION};
+    struct runner_options options = {.directory = directory,
+                                     .policy_file = command_line_find(line, "policy"),
+                                     .build = KATYDID_VERSION,
+                                     .store_version = schema_version()};
     int status = read_options(line, &words, &options);
     if (status == COMMAND_DONE)
         status = runner_main(&options);

@@ -4,13 +4,12 @@
 #include <string.h>
 
 #include "node/io/clock.h"
-#include "node/io/runner/runner_state.h"
 
-static void answer(struct runner *runner, const struct frame_start *question, const struct reason *found)
+static void answer(struct looks *looks, const struct frame_start *question, const struct reason *found)
 {
     struct frame frame = {.kind = FRAME_LOOK, .start = *question};
     memcpy(frame.reason, found->text, sizeof frame.reason);
-    runner_send(runner, &frame, NULL);
+    child_send(looks->child, &frame);
 }
 
 static struct looks_item *find_place(struct looks *looks)
@@ -22,9 +21,9 @@ static struct looks_item *find_place(struct looks *looks)
 }
 
 // False: there is no room for one.
-static bool rehearse(struct runner *runner, const struct check *check)
+static bool rehearse(struct looks *looks, const struct check *check)
 {
-    struct looks_item *item = find_place(&runner->looks);
+    struct looks_item *item = find_place(looks);
     char *const nothing[] = {NULL};
     struct spawn_request request = {.argv = nothing,
                                     .environment = nothing,
@@ -40,37 +39,36 @@ static bool rehearse(struct runner *runner, const struct check *check)
     *item = (struct looks_item){.question = *check->start, .until_ms = clock_now_ms() + LOOKS_LIMIT_MS};
     memcpy(item->node, request.subject.node, sizeof item->node);
     clock_entropy(item->id.b, sizeof item->id.b);
-    item->starting = starters_add(runner->starters, &item->id, &request, &pipes);
-    runner->looks.begun_count++;
+    item->starting = starters_add(looks->starters, &item->id, &request, &pipes);
+    looks->begun_count++;
     return true;
 }
 
-void looks_ask(struct runner *runner, const struct frame_start *question)
+void looks_ask(struct looks *looks, const struct check_world *world, const struct frame_start *question,
+               bool is_stopping)
 {
     struct check check;
     struct reason found = {""};
-    const struct check_world world = runner_world(runner);
-    int outcome = check_standing(&check, &world, question);
+    int outcome = check_standing(&check, world, question);
     if (outcome == CHECK_DENIED && check.self)
         reason_set(&found, "%s will deny it: %s", check.self->name, check.reason.text);
     else if (outcome == 0 && check.user_trouble && strcmp(check.user_trouble, ACCOUNT_UNKNOWN) == 0)
         reason_set(&found, "there is no user %s on %s", check.user.name, check.self->name);
-    if (outcome != 0 || check.user_trouble || runner->is_stopping || !rehearse(runner, &check))
-        answer(runner, question, &found);
+    if (outcome != 0 || check.user_trouble || is_stopping || !rehearse(looks, &check))
+        answer(looks, question, &found);
     check_deinit(&check);
 }
 
-bool looks_settle(struct runner *runner, const struct starters_done *done)
+bool looks_settle(struct looks *looks, const struct starters_done *done)
 {
-    for (struct looks_item *item = runner->looks.items; item < runner->looks.items + LOOKS_COUNT_MAX;
-         item++) {
+    for (struct looks_item *item = looks->items; item < looks->items + LOOKS_COUNT_MAX; item++) {
         if (!item->starting || !run_id_equal(&item->id, &done->run))
             continue;
         struct reason found = done->flaw;
         if (done->reason.text[0])
             reason_set(&found, "on %s: %s", item->node, done->reason.text);
         item->starting = NULL;
-        answer(runner, &item->question, &found);
+        answer(looks, &item->question, &found);
         return true;
     }
     return false;

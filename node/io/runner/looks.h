@@ -8,9 +8,9 @@
 #ifndef NODE_IO_RUNNER_LOOKS_H
 #define NODE_IO_RUNNER_LOOKS_H
 
+#include "node/io/runner/authorize/check.h"
 #include "node/io/runner/exec/starters.h"
-
-struct runner;
+#include "node/io/runner/sandbox/child.h"
 
 enum {
     LOOKS_COUNT_MAX = 4,      // at a time
@@ -26,13 +26,17 @@ struct looks_item {
     uint64_t until_ms; // monotonic
 };
 
-struct looks { // zeroed at first
+struct looks {                 // set the two pointers and zero the rest
+    struct child *child;       // borrowed; receives the replies
+    struct starters *starters; // borrowed
     struct looks_item items[LOOKS_COUNT_MAX];
     unsigned begun_count; // since the last beat
 };
 
-void looks_ask(struct runner *runner, const struct frame_start *question);
-bool looks_settle(struct runner *runner, const struct starters_done *done); // false: it is no rehearsal
-void looks_tick(struct looks *looks, uint64_t now_ms);                      // each beat
+// Starts a preflight check. Replies at once if the job is denied, no slot is free or the runner is stopping.
+void looks_ask(struct looks *looks, const struct check_world *world, const struct frame_start *question,
+               bool is_stopping);
+bool looks_settle(struct looks *looks, const struct starters_done *done); // false: it is no rehearsal
+void looks_tick(struct looks *looks, uint64_t now_ms);                    // each beat
 
 #endif

@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "node/io/clock.h"
-#include "node/io/daemon.h"
 #include "node/io/memory.h"
 #include "node/io/notice.h"
 #include "node/io/runner/exec/descendants.h"
@@ -123,14 +122,26 @@ static int open_doors(struct runner *runner, bool is_heir)
         return fail("--group", "whoever runs the agent has to be root, or in that group");
     if (r != 0) // the schedule must not hang on this, with a full disk
         notice_say(EFFECT_WARNING, "the group cannot be let in: %s", strerror(-r));
-    succession_open(runner);
+    succession_open(&runner->succession);
+    return 0;
+}
+
+// Continues after a hot upgrade.
+static int inherit(struct runner *runner)
+{
+    runner->dir.path = base_copy_text(runner->options->directory);
+    if (!succession_inherit(&runner->succession))
+        return 1;
+    runner->is_ready = true;    // jobs are running, so retry a network process that fails instead of exiting
+    notice_service("READY=1");  // the previous runner may not have sent it yet
+    runner->wants_sweep = true; // condition commands may have left processes behind
     return 0;
 }
 
 static int open_all(struct runner *runner)
 {
     bool is_heir = succession_is_heir();
-    int status = is_heir ? !succession_inherit(runner) : open_directory(runner);
+    int status = is_heir ? inherit(runner) : open_directory(runner);
     if (status != 0)
         return status;
     if (!read_boot_id(runner->boot))
@@ -141,6 +152,8 @@ static int open_all(struct runner *runner)
     runner->starters = starters_open();
     if (!runner->starters)
         return fail("threads that start commands", strerror(errno));
+    runner->looks.child = &runner->child;
+    runner->looks.starters = runner->starters;
     int r = descendants_adopt();
     if (r != 0)
         return fail("child subreaper", strerror(-r));
@@ -157,11 +170,18 @@ static void init(struct runner *runner, const struct runner_options *options)
     runner->dir = (struct agent_dir){.directory = -1, .runner = -1, .net = -1, .lock = -1};
     runner->evidence = (struct evidence){.authority_file.fd = -1, .node_file.fd = -1, .floors.log.fd = -1};
     runner->journal.log.fd = -1;
-    runner->succession = (struct succession){.listener = -1, .asker = -1};
+    runner->succession =
+        (struct succession){.state = {&runner->dir, &runner->control, &runner->succession.asker,
+                                      &runner->processes, &runner->watches},
+                            .journal = &runner->journal,
+                            .build = options->build,
+                            .store_version = options->store_version,
+                            .listener = -1,
+                            .asker = -1};
     runner->tokens = CHECK_RATE_BURST * UINT64_C(1000);
     runner->tokens_at_ms = clock_now_ms();
     zone_files_init(&runner->zones);
-    watches_init(&runner->watches);
+    watches_init(&runner->watches, &runner->evidence, &runner->child);
     runner->places = places_open(&options->places);
     runner->words = base_alloc(options->argument_count + PLACES_TEXT_COUNT, sizeof *runner->words);
     for (size_t i = 0; i < options->argument_count; i++)
@@ -173,7 +193,7 @@ static void init(struct runner *runner, const struct runner_options *options)
 static void close_all(struct runner *runner)
 {
     link_deinit(&runner->child.link);
-    succession_close(runner);
+    succession_close(&runner->succession);
     if (runner->control >= 0) {
         close(runner->control);
         unlinkat(runner->dir.directory, "control", 0);
@@ -199,12 +219,6 @@ static void close_all(struct runner *runner)
 }
 
 // --- running -----------------------------------------------------------------
-
-void runner_sync_soon(struct runner *runner)
-{
-    if (runner->sync_at_ms == UINT64_MAX && runner->journal.log.unsynced)
-        runner->sync_at_ms = clock_now_ms() + RUNNER_SYNC_MS;
-}
 
 static void sync_journal(struct runner *runner)
 {
@@ -276,22 +290,22 @@ static void follow_clock(struct runner *runner)
 static void follow_child(struct runner *runner)
 {
     struct child *child = &runner->child;
-    if (child->exit_status == DAEMON_AGAIN) {
-        child->exit_status = DAEMON_ENDED;
+    if (child->exit_status == CHILD_STATUS_CLOCK_BACK) {
+        child->exit_status = CHILD_STATUS_ENDED;
         forget_ahead(runner);
     }
-    if (child->exit_status == DAEMON_LEFT && !agent_dir_is_asked_to_leave(&runner->dir)) {
+    if (child->exit_status == CHILD_STATUS_LEFT && !agent_dir_is_asked_to_leave(&runner->dir)) {
         notice_say(EFFECT_ERROR,
                    "the network process says this node left its fleet, but nobody asked for that: a "
                    "bug, or somebody is inside it; it is started again");
-        child->exit_status = DAEMON_FAILED;
+        child->exit_status = CHILD_STATUS_FAILED;
     }
-    bool is_refused = child->exit_status == DAEMON_REFUSED && !runner->is_ready;
+    bool is_refused = child->exit_status == CHILD_STATUS_REFUSED && !runner->is_ready;
     if (child->state != CHILD_DOWN || runner->is_stopping ||
-        (!is_refused && child->exit_status != DAEMON_LEFT))
+        (!is_refused && child->exit_status != CHILD_STATUS_LEFT))
         return;
     runner->exit_status = is_refused ? 1 : 0;
-    if (child->exit_status == DAEMON_LEFT && agent_dir_mark_left(&runner->dir) != 0)
+    if (child->exit_status == CHILD_STATUS_LEFT && agent_dir_mark_left(&runner->dir) != 0)
         notice_say(EFFECT_ERROR, "cannot note in %s that this node left its fleet: do not start it again",
                    runner->options->directory);
     stop(runner);
@@ -322,7 +336,7 @@ static void resend_zones(struct runner *runner, uint64_t now_ms)
         struct frame frame = {.kind = FRAME_ZONE, .data = buffer_view(&file->bytes)};
         snprintf(frame.name, sizeof frame.name, "%s", file->name);
         if (file->has_changed && file->is_wanted)
-            runner_send(runner, &frame, NULL);
+            child_send(&runner->child, &frame);
         file->has_changed = false;
     }
 }
@@ -346,6 +360,35 @@ static void follow_places(struct runner *runner)
     child_end(&runner->child, "a name it was told of has another address now");
 }
 
+// A file trigger is watched only while its job is authorized to run on this node and its user exists.
+static void authorize_watch(struct runner *runner, struct watches_item *item, uint64_t now_ms)
+{
+    struct check check;
+    const struct check_world world = runner_world(runner);
+    const struct frame_start standing = {.definition = item->definition, .trigger = item->trigger};
+    int outcome = check_standing(&check, &world, &standing);
+    if (outcome == CHECK_NEED)
+        child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = item->definition});
+    else if (outcome != 0 || check.user_trouble)
+        watches_disable(&runner->watches, item, outcome ? NULL : check.user_trouble, check.user.name);
+    else
+        watches_enable(&runner->watches, item, &check.definition, &check.user, now_ms);
+    check_deinit(&check);
+}
+
+static void update_watches(struct runner *runner, uint64_t now_ms)
+{
+    watches_prune(&runner->watches, runner->is_stopping);
+    for (size_t i = 0; i < runner->watches.count; i++)
+        authorize_watch(runner, &runner->watches.items[i], now_ms);
+    watches_tick(&runner->watches, now_ms);
+}
+
+static bool is_exiting(const struct runner *runner)
+{
+    return runner->is_stopping || runner->idle_by_ms;
+}
+
 static void tick(struct runner *runner)
 {
     uint64_t now_ms = clock_now_ms();
@@ -362,7 +405,7 @@ static void tick(struct runner *runner)
         resend_zones(runner, now_ms);
         look_after_ballast(runner, now_ms);
         cgroup_tidy(&runner->processes.house.tree);
-        watches_tick(runner, now_ms);
+        update_watches(runner, now_ms);
         trials_tick(&runner->trials, now_ms);
         looks_tick(&runner->looks, now_ms);
         if (places_have_moved(runner->places))
@@ -378,7 +421,10 @@ static void tick(struct runner *runner)
     if (runner->idle_by_ms && !runner->is_stopping &&
         (!runner->processes.live_count || now_ms >= runner->idle_by_ms))
         stop(runner);
-    succession_tick(runner, now_ms);
+    bool is_network_down = runner->child.state == CHILD_DOWN;
+    if (succession_tick(&runner->succession, is_exiting(runner), is_network_down, now_ms) &&
+        !runner->is_stopping)
+        child_resume(&runner->child);
 }
 
 static uint64_t sleep_ms(const struct runner *runner)
@@ -421,9 +467,9 @@ static void turn(struct runner *runner)
     if (ready[1].revents & (POLLIN | POLLHUP | POLLERR))
         runner_listen(runner);
     if (ready[2].revents)
-        watches_read(runner);
-    if (ready[4].revents)
-        succession_read(runner);
+        watches_read(&runner->watches);
+    if (ready[4].revents && succession_read(&runner->succession, is_exiting(runner)))
+        child_stop(&runner->child, clock_now_ms());
     tick(runner);
 }
 

@@ -32,6 +32,7 @@ struct runner_options {
     gid_t guests;
     struct sensors_machine machine;
     const char *build;            // version, for HELLO
+    size_t store_version;         // schema version of the database, for hot upgrades
     const char *const *arguments; // passed on to the network process, unread
     size_t argument_count;
     struct places_wish places; // passed on as numbers

@@ -12,7 +12,7 @@ static void answer(struct runner *runner, const struct evidence_answer *answer)
 {
     struct frame frame = {.kind = FRAME_FLOOR, .record = answer->record, .ok = answer->ok};
     memcpy(frame.reason, answer->reason.text, sizeof frame.reason);
-    runner_send(runner, &frame, NULL);
+    child_send(&runner->child, &frame);
 }
 
 static void send_denied(struct runner *runner, const struct check *check)
@@ -20,7 +20,7 @@ static void send_denied(struct runner *runner, const struct check *check)
     struct frame frame = {
         .kind = FRAME_DENIED, .run = check->run, .start = *check->start, .rule = check->rule};
     memcpy(frame.reason, check->reason.text, sizeof frame.reason);
-    runner_send(runner, &frame, NULL);
+    child_send(&runner->child, &frame);
 }
 
 // The oldest gives way: the network process will ask again.
@@ -30,7 +30,7 @@ static void park(struct runner *runner, const struct frame_start *start, const s
     if (runner->parked_count == RUNNER_PARKED_COUNT_MAX)
         SORTED_REMOVE(runner->parked, runner->parked_count, 0);
     runner->parked[runner->parked_count++] = (struct runner_parked){*start, *needed};
-    runner_send(runner, &frame, NULL);
+    child_send(&runner->child, &frame);
 }
 
 struct check_world runner_world(struct runner *runner)
@@ -101,7 +101,7 @@ static void settle_feed(struct runner *runner)
     for (size_t i = 0; i < runner->answer_count; i++) {
         answer(runner, &runner->answers[i]);
         if (runner->answers[i].ok)
-            watches_offer(runner, &runner->answers[i].record);
+            watches_offer(&runner->watches, &runner->answers[i].record);
     }
     if (runner->parked_count)
         try_parked(runner, runner->answers, runner->answer_count);
@@ -129,7 +129,8 @@ static void start(struct runner *runner, const struct frame *frame)
 static void look(struct runner *runner, const struct frame *frame)
 {
     settle_feed(runner);
-    looks_ask(runner, &frame->start);
+    const struct check_world world = runner_world(runner);
+    looks_ask(&runner->looks, &world, &frame->start, runner->is_stopping);
 }
 
 static void signal_run(struct runner *runner, const struct frame *frame)
@@ -150,7 +151,7 @@ static void acknowledge(struct runner *runner, const struct frame *frame)
         processes_remove(&runner->processes, run);
         journal_acknowledge(&runner->journal, &ids[i]);
     }
-    runner_sync_soon(runner);
+    start_sync_soon(runner);
 }
 
 static void kept(struct runner *runner, const struct frame *frame)
@@ -161,7 +162,7 @@ static void kept(struct runner *runner, const struct frame *frame)
     processes_take(run, frame->taken);
     struct frame reply = {.kind = FRAME_TAKEN, .run = run->id};
     memcpy(reply.taken, run->taken, sizeof reply.taken);
-    runner_send(runner, &reply, NULL);
+    child_send(&runner->child, &reply);
 }
 
 static void zone_want(struct runner *runner, const struct frame *frame)
@@ -173,7 +174,7 @@ static void zone_want(struct runner *runner, const struct frame *frame)
         file->is_wanted = true;
         reply.data = buffer_view(&file->bytes);
     }
-    runner_send(runner, &reply, NULL);
+    child_send(&runner->child, &reply);
 }
 
 static void resume(struct runner *runner, const struct frame *frame)

@@ -40,7 +40,7 @@ static void reap_run(struct runner *runner, struct processes_run *run)
     if (wait4(run->pid, &end.status, 0, &end.usage) != run->pid)
         return;
     if (!processes_close_silent(run))
-        start_tell(runner, run); // with the pipes, before its end
+        runner_report_started(runner, run); // with the pipes, before its end
     processes_end(&runner->processes, run, &end);
     start_ended(runner, run);
 }

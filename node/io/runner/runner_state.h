@@ -1,4 +1,6 @@
-// runner_state.h - what the rooms of the runner share; nobody else includes it.
+// runner_state.h - the state of the runner's main loop, private to runner*.c and start*.c.
+//
+// Calls go one way: runner -> runner_reap -> runner_listen -> start, start_when -> runner_talk, start_cause.
 #ifndef NODE_IO_RUNNER_RUNNER_STATE_H
 #define NODE_IO_RUNNER_RUNNER_STATE_H
 
@@ -84,11 +86,13 @@ struct runner {
 };
 
 // runner_talk.c - what is said to the network process
-void runner_send(struct runner *runner, const struct frame *frame, const struct processes_run *with_pipes);
 void runner_greet(struct runner *runner);
 // The journal cannot be written: nothing starts here any more.
 void runner_give_up(struct runner *runner, int error);
 void runner_beat(struct runner *runner);
+// Sends STARTED with the run's pipes, at most once: when the run is RUNNER_TELL_MS old (even if exec is still
+// pending), or when a run that produced output ends.
+void runner_report_started(struct runner *runner, struct processes_run *run);
 // Runs that were not told of and have gone on for RUNNER_TELL_MS.
 void runner_tell_young(struct runner *runner, uint64_t now_ms);
 // Ends that were not acknowledged, after PROCESSES_TELL_AGAIN_MS.
@@ -113,10 +117,8 @@ void runner_settle_leftovers(struct runner *runner);
 
 // start.c - rule 8
 void start_run(struct runner *runner, const struct check *check);
-void start_settle(struct runner *runner); // commands run, or do not: starters.h
-// Says STARTED, once: after RUNNER_TELL_MS, even if the command still waits for its exec, or at the end of
-// one that said something.
-void start_tell(struct runner *runner, struct processes_run *run);
+void start_settle(struct runner *runner);    // commands run, or do not: starters.h
+void start_sync_soon(struct runner *runner); // call after a journal write: syncs within RUNNER_SYNC_MS
 void start_ended(struct runner *runner, struct processes_run *run); // journal and network process
 
 // start_when.c - do the conditions of the job hold? 0, or CHECK_DENIED with rule and reason in `check`
@@ -124,8 +126,5 @@ int start_when_judge(struct runner *runner, struct check *check) WARN_UNUSED;
 
 // start_cause.c - the whole environment of a start that passed the checks; the caller's to deinit
 void start_cause_describe(const struct check *check, struct environment *environment);
-
-// A mark was written: sync it soon.
-void runner_sync_soon(struct runner *runner);
 
 #endif

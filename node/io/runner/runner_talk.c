@@ -10,24 +10,10 @@
 
 enum { OTHER_FILE_COUNT = 128 }; // that are not of runs
 
-void runner_send(struct runner *runner, const struct frame *frame, const struct processes_run *with_pipes)
-{
-    if (!child_can_talk(&runner->child))
-        return; // the next one is told what still counts
-    const int pipes[LINK_DESCRIPTOR_COUNT_MAX] = {with_pipes ? with_pipes->output : -1,
-                                                  with_pipes ? with_pipes->errors : -1};
-    size_t count = with_pipes && with_pipes->output >= 0 ? LINK_DESCRIPTOR_COUNT_MAX : 0;
-    int outcome = link_send(&runner->child.link, frame, pipes, count);
-    if (outcome == LINK_FULL)
-        child_end(&runner->child, "it does not read what it is told");
-    else if (outcome != 0)
-        child_closed(&runner->child, clock_now_ms());
-}
-
 void runner_beat(struct runner *runner)
 {
     const struct frame frame = {.kind = FRAME_HEARTBEAT, .ok = runner->refuses[0] == '\0'};
-    runner_send(runner, &frame, NULL);
+    child_send(&runner->child, &frame);
 }
 
 static void tell_run(struct runner *runner, struct processes_run *run)
@@ -37,11 +23,11 @@ static void tell_run(struct runner *runner, struct processes_run *run)
         frame.kind = FRAME_RUNNING;
         run->is_told = true;
         memcpy(frame.taken, run->taken, sizeof frame.taken);
-        runner_send(runner, &frame, run);
+        child_send_pipes(&runner->child, &frame, run->output, run->errors);
     }
     if (run->state == PROCESSES_ENDED) {
         run->told_ms = clock_now_ms();
-        runner_send(runner, &run->frame, NULL);
+        child_send(&runner->child, &run->frame);
     }
 }
 
@@ -67,7 +53,7 @@ static void say_hello(struct runner *runner)
                           .slots = count_slots(runner)};
     snprintf(hello.name, sizeof hello.name, "%s", runner->options->build);
     memcpy(hello.boot, runner->boot, sizeof hello.boot);
-    runner_send(runner, &hello, NULL);
+    child_send(&runner->child, &hello);
 }
 
 void runner_give_up(struct runner *runner, int error)
@@ -86,6 +72,13 @@ void runner_greet(struct runner *runner)
     runner_beat(runner);
 }
 
+void runner_report_started(struct runner *runner, struct processes_run *run)
+{
+    if (!run->is_told)
+        child_send_pipes(&runner->child, &run->frame, run->output, run->errors);
+    run->is_told = true;
+}
+
 static bool is_young(const struct processes_run *run)
 {
     return !run->is_told && run->state != PROCESSES_ENDED;
@@ -102,7 +95,7 @@ void runner_tell_young(struct runner *runner, uint64_t now_ms)
     for (size_t i = 0; i < runner->processes.count; i++) {
         struct processes_run *run = runner->processes.items[i];
         if (is_young(run) && now_ms >= run->told_ms + age_ms)
-            start_tell(runner, run);
+            runner_report_started(runner, run);
         else if (is_young(run))
             runner->tell_at_ms = MIN_OF(runner->tell_at_ms, run->told_ms + age_ms);
     }
@@ -114,7 +107,7 @@ void runner_tell_again(struct runner *runner, uint64_t now_ms)
         struct processes_run *run = runner->processes.items[i];
         if (run->state == PROCESSES_ENDED && now_ms - run->told_ms >= PROCESSES_TELL_AGAIN_MS) {
             run->told_ms = now_ms;
-            runner_send(runner, &run->frame, NULL);
+            child_send(&runner->child, &run->frame);
         }
     }
 }

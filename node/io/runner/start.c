@@ -91,7 +91,13 @@ static void deny(struct runner *runner, const struct check *check, uint8_t rule,
     struct reason reason;
     reason_set(&reason, "journal: %s", why);
     memcpy(frame.reason, reason.text, sizeof frame.reason);
-    runner_send(runner, &frame, NULL);
+    child_send(&runner->child, &frame);
+}
+
+void start_sync_soon(struct runner *runner)
+{
+    if (runner->sync_at_ms == UINT64_MAX && runner->journal.log.unsynced)
+        runner->sync_at_ms = clock_now_ms() + RUNNER_SYNC_MS;
 }
 
 void start_ended(struct runner *runner, struct processes_run *run)
@@ -99,9 +105,9 @@ void start_ended(struct runner *runner, struct processes_run *run)
     int r = journal_end(&runner->journal, &run->frame);
     if (r != 0)
         notice_say(EFFECT_ERROR, "the journal cannot note an end: %s", strerror(-r));
-    runner_sync_soon(runner);
+    start_sync_soon(runner);
     run->told_ms = clock_now_ms();
-    runner_send(runner, &run->frame, NULL);
+    child_send(&runner->child, &run->frame);
 }
 
 static void failed(struct runner *runner, struct processes_run *run, const char *what, const char *why)
@@ -138,7 +144,7 @@ void start_settle(struct runner *runner)
 {
     struct starters_done done;
     while (starters_take(runner->starters, &done)) {
-        if (trials_settle(&runner->trials, &done) || looks_settle(runner, &done))
+        if (trials_settle(&runner->trials, &done) || looks_settle(&runner->looks, &done))
             continue;
         struct processes_run *run = processes_find(&runner->processes, &done.run);
         assert(run && run->starting);
@@ -149,13 +155,6 @@ void start_settle(struct runner *runner)
             start_ended(runner, run);
         }
     }
-}
-
-void start_tell(struct runner *runner, struct processes_run *run)
-{
-    if (!run->is_told)
-        runner_send(runner, &run->frame, run);
-    run->is_told = true;
 }
 
 static void note_interval(struct runner *runner, const struct check *check)
@@ -185,7 +184,7 @@ void start_run(struct runner *runner, const struct check *check)
     if (check->shown)
         pace_add_after(&runner->pace, &check->after);
     int r = journal_start(&runner->journal, &mark, &check->key);
-    runner_sync_soon(runner);
+    start_sync_soon(runner);
     if (r == 0)
         note_interval(runner, check);
     if (r == JOURNAL_FULL) {

@@ -11,9 +11,6 @@
 #include "node/io/clock.h"
 #include "node/io/file.h"
 #include "node/io/notice.h"
-#include "node/io/runner/bequest.h"
-#include "node/io/runner/runner_state.h"
-#include "node/io/store/schema.h"
 
 static const char VARIABLE[] = "KATYDID_BEQUEST"; // the descriptor of a file in memory
 
@@ -86,7 +83,8 @@ static void hang_up(struct succession *succession)
     if (succession->asker >= 0)
         close(succession->asker);
     succession_deinit_message(&succession->wish);
-    *succession = (struct succession){.listener = succession->listener, .asker = -1};
+    succession->asker = -1;
+    succession->program = NULL;
 }
 
 static void answer(struct succession *succession, const char *verdict, const char *detail)
@@ -95,26 +93,24 @@ static void answer(struct succession *succession, const char *verdict, const cha
     hang_up(succession);
 }
 
-PRINTF_LIKE(2, 3) static void refuse(struct runner *runner, const char *format, ...)
+PRINTF_LIKE(2, 3) static void refuse(struct succession *succession, const char *format, ...)
 {
     char why[NOTICE_SIZE_MAX / 2];
     FORMAT_TEXT(why, format);
     notice_say(EFFECT_WARNING, "no restart: %s", why);
-    if (runner->succession.program && !runner->is_stopping)
-        child_resume(&runner->child);
-    answer(&runner->succession, "refused", why);
+    answer(succession, "refused", why);
 }
 
-static void offer(struct runner *runner)
+static void offer(struct succession *succession)
 {
     const struct number oldest = number_of(BEQUEST_FORM_OLDEST), newest = number_of(BEQUEST_FORM_NEWEST),
-                        store = number_of(schema_version());
-    const char *const head[] = {oldest.text, newest.text, store.text, runner->options->build, ""};
+                        store = number_of(succession->store_version);
+    const char *const head[] = {oldest.text, newest.text, store.text, succession->build, ""};
     struct succession_message line = load_command_line();
     const char **words = base_alloc(COUNT_OF(head) + line.count, sizeof *words);
     memcpy(words, head, sizeof head);
     memcpy(words + COUNT_OF(head), line.words, line.count * sizeof *words);
-    succession_send(runner->succession.asker, words, COUNT_OF(head) + line.count);
+    succession_send(succession->asker, words, COUNT_OF(head) + line.count);
     free(words);
     succession_deinit_message(&line);
 }
@@ -127,22 +123,21 @@ static bool has_untied_run(const struct processes *processes)
     return false;
 }
 
-static void grant(struct runner *runner, const char *form, const char *program)
+static void grant(struct succession *succession, const char *form, const char *program, bool is_exiting)
 {
     struct stat status;
     if (atoi(form) < BEQUEST_FORM_OLDEST || atoi(form) > BEQUEST_FORM_NEWEST) {
-        refuse(runner, "it cannot leave its runs in form %.20s", form);
-    } else if (runner->is_stopping || runner->idle_by_ms) {
-        refuse(runner, "it is being stopped");
+        refuse(succession, "it cannot leave its runs in form %.20s", form);
+    } else if (is_exiting) {
+        refuse(succession, "it is being stopped");
     } else if (stat(program, &status) != 0) {
-        refuse(runner, "%.500s: %s", program, strerror(errno));
-    } else if (agent_dir_has_own_network_user(&runner->dir) && !(status.st_mode & S_IXOTH)) {
-        refuse(runner, "the user katydid could not run the program: type chmod 755 %.500s", program);
+        refuse(succession, "%.500s: %s", program, strerror(errno));
+    } else if (agent_dir_has_own_network_user(succession->state.dir) && !(status.st_mode & S_IXOTH)) {
+        refuse(succession, "the user katydid could not run the program: type chmod 755 %.500s", program);
     } else {
         notice_say(EFFECT_INFO, "restarting as %s", program);
-        runner->succession.program = program;
-        runner->succession.until_ms = UINT64_MAX;
-        child_stop(&runner->child, clock_now_ms());
+        succession->program = program;
+        succession->until_ms = UINT64_MAX;
     }
 }
 
@@ -151,30 +146,24 @@ int succession_descriptor(const struct succession *succession)
     return succession->program ? -1 : succession->asker >= 0 ? succession->asker : succession->listener;
 }
 
-void succession_read(struct runner *runner)
+bool succession_read(struct succession *succession, bool is_exiting)
 {
-    struct succession *succession = &runner->succession;
     struct succession_message *wish = &succession->wish;
     if (succession->asker < 0) {
         succession->asker = accept4(succession->listener, NULL, NULL, SOCK_CLOEXEC);
         succession->until_ms = clock_now_ms() + SUCCESSION_WISH_MS;
         if (succession->asker >= 0)
-            offer(runner);
-        return;
+            offer(succession);
+        return false;
     }
     if (succession_receive(succession->asker, wish) && wish->count >= SUCCESSION_WISH_COUNT)
-        grant(runner, wish->words[SUCCESSION_FORM], wish->words[SUCCESSION_PROGRAM]);
+        grant(succession, wish->words[SUCCESSION_FORM], wish->words[SUCCESSION_PROGRAM], is_exiting);
     else
         hang_up(succession);
+    return succession->program != NULL;
 }
 
 // --- going -------------------------------------------------------------------
-
-static struct bequest bequest_of(struct runner *runner)
-{
-    return (struct bequest){&runner->dir, &runner->control, &runner->succession.asker, &runner->processes,
-                            &runner->watches};
-}
 
 // A descriptor that stays open in an exec; -1: errno says why not.
 static int write_bequest(const struct bequest *bequest)
@@ -187,36 +176,35 @@ static int write_bequest(const struct bequest *bequest)
 }
 
 // Returns errno, if at all. Signals that come meanwhile stay blocked, and wait for the next runner.
-static int become(struct runner *runner)
+static int become(struct succession *succession)
 {
-    const struct bequest bequest = bequest_of(runner);
-    int file = write_bequest(&bequest);
+    int file = write_bequest(&succession->state);
     if (file < 0)
         return errno;
     struct succession_message line = load_command_line();
-    const struct succession_message *wish = &runner->succession.wish;
+    const struct succession_message *wish = &succession->wish;
     size_t at = succession_find_line(wish, SUCCESSION_WISH_COUNT);
     const char **words = at < wish->count ? wish->words + at : line.words;
     setenv(VARIABLE, number_of((size_t)file).text, 1);
-    bequest_keep_open(&bequest, true);
-    execv(runner->succession.program, (char *const *)(uintptr_t)words); // exec changes none of them
+    bequest_keep_open(&succession->state, true);
+    execv(succession->program, (char *const *)(uintptr_t)words); // exec changes none of them
     int error = errno;
-    bequest_keep_open(&bequest, false);
+    bequest_keep_open(&succession->state, false);
     unsetenv(VARIABLE);
     close(file);
     succession_deinit_message(&line);
     return error;
 }
 
-static void go(struct runner *runner)
+static void go(struct succession *succession)
 {
-    int error = journal_sync(&runner->journal, clock_wall_ms());
-    if (error && runner->processes.live_count)
-        refuse(runner, "its journal cannot be written: %s", strerror(-error));
-    else if (has_untied_run(&runner->processes))
-        refuse(runner, "on this system running jobs would die; try again when none runs");
+    int error = journal_sync(succession->journal, clock_wall_ms());
+    if (error && succession->state.processes->live_count)
+        refuse(succession, "its journal cannot be written: %s", strerror(-error));
+    else if (has_untied_run(succession->state.processes))
+        refuse(succession, "on this system running jobs would die; try again when none runs");
     else
-        refuse(runner, "%.500s does not start: %s", runner->succession.program, strerror(become(runner)));
+        refuse(succession, "%.500s does not start: %s", succession->program, strerror(become(succession)));
 }
 
 // A thread has it in its hands, and would be ended halfway. The runner is woken when it is done.
@@ -231,23 +219,25 @@ static bool awaits_start(const struct processes *processes)
     return awaits;
 }
 
-void succession_tick(struct runner *runner, uint64_t now_ms)
+bool succession_tick(struct succession *succession, bool is_exiting, bool is_network_down, uint64_t now_ms)
 {
-    struct succession *succession = &runner->succession;
+    bool was_accepted = succession->program != NULL;
     if (succession->asker < 0)
-        return;
-    if (succession->program && (runner->is_stopping || runner->idle_by_ms))
-        refuse(runner, "it is being stopped");
+        return false;
+    if (succession->program && is_exiting)
+        refuse(succession, "it is being stopped");
     else if (!succession->program && now_ms >= succession->until_ms)
         hang_up(succession);
-    else if (!succession->program || runner->child.state != CHILD_DOWN)
-        return;
-    else if (!awaits_start(&runner->processes))
-        go(runner);
+    else if (!succession->program || !is_network_down)
+        return false;
+    else if (!awaits_start(succession->state.processes))
+        go(succession);
     else if (now_ms >= succession->until_ms)
-        refuse(runner, "the command or directory of a job that is being started does not answer; cancel it");
+        refuse(succession,
+               "the command or directory of a job that is being started does not answer; cancel it");
     else
         succession->until_ms = MIN_OF(succession->until_ms, now_ms + SUCCESSION_START_MS);
+    return was_accepted && !succession->program;
 }
 
 // --- coming ------------------------------------------------------------------
@@ -257,49 +247,43 @@ bool succession_is_heir(void)
     return getenv(VARIABLE) != NULL;
 }
 
-bool succession_inherit(struct runner *runner)
+bool succession_inherit(struct succession *succession)
 {
-    const struct bequest bequest = bequest_of(runner);
     struct buffer encoded = {0};
     int file = atoi(getenv(VARIABLE));
     unsetenv(VARIABLE);
-    runner->dir.path = base_copy_text(runner->options->directory);
     bool is_read = file > STDERR_FILENO && file_read(file, SIZE_MAX - 1, &encoded) == 0 &&
-                   bequest_decode(buffer_view(&encoded), &bequest);
+                   bequest_decode(buffer_view(&encoded), &succession->state);
     buffer_deinit(&encoded);
     if (!is_read) {
         notice_say(EFFECT_ERROR, "what the runner before left in $%s cannot be read", VARIABLE);
         return false;
     }
     close(file);
-    bequest_keep_open(&bequest, false);
-    warden_renew(&runner->processes.house.warden, &runner->processes.house.tree);
-    runner->is_ready = true;    // a network process that cannot start is waited out, for jobs go on
-    notice_service("READY=1");  // the runner before may not have come so far
-    runner->wants_sweep = true; // what the commands of conditions left behind
+    bequest_keep_open(&succession->state, false);
+    warden_renew(&succession->state.processes->house.warden, &succession->state.processes->house.tree);
     return true;
 }
 
-void succession_open(struct runner *runner)
+void succession_open(struct succession *succession)
 {
-    struct succession *succession = &runner->succession;
-    size_t count = runner->processes.live_count;
-    succession->listener = agent_dir_listen(&runner->dir, SUCCESSION_SOCKET, SOCK_SEQPACKET);
+    size_t count = succession->state.processes->live_count;
+    succession->listener = agent_dir_listen(succession->state.dir, SUCCESSION_SOCKET, SOCK_SEQPACKET);
     if (succession->listener < 0)
         notice_say(EFFECT_WARNING, "`katydid restart` will not be heard: %s",
                    strerror(-succession->listener));
     if (succession->asker < 0)
         return;
-    notice_say(EFFECT_INFO, "restarted with %s; %zu run%s on", runner->options->build, count,
+    notice_say(EFFECT_INFO, "restarted with %s; %zu run%s on", succession->build, count,
                count == 1 ? " goes" : "s go");
     answer(succession, SUCCESSION_DONE, number_of(count).text);
 }
 
-void succession_close(struct runner *runner)
+void succession_close(struct succession *succession)
 {
-    hang_up(&runner->succession);
-    if (runner->succession.listener < 0)
+    hang_up(succession);
+    if (succession->listener < 0)
         return;
-    close(runner->succession.listener);
-    unlinkat(runner->dir.directory, SUCCESSION_SOCKET, 0);
+    close(succession->listener);
+    unlinkat(succession->state.dir->directory, SUCCESSION_SOCKET, 0);
 }

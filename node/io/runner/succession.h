@@ -16,7 +16,8 @@
 #ifndef NODE_IO_RUNNER_SUCCESSION_H
 #define NODE_IO_RUNNER_SUCCESSION_H
 
-#include "proto/base.h"
+#include "node/io/runner/bequest.h"
+#include "node/io/runner/exec/journal.h"
 
 #define SUCCESSION_SOCKET "runner/restart"
 #define SUCCESSION_DONE   "done"
@@ -45,9 +46,12 @@ void succession_send(int socket, const char *const *words, size_t count); // a f
 // Where the command line begins, behind at least `head_count` words; message->count: there is none.
 size_t succession_find_line(const struct succession_message *message, size_t head_count);
 
-struct runner;
-
+// The caller sets the first four members, points `state.asker` at `asker`, and sets both descriptors to -1.
 struct succession {
+    struct bequest state;           // what is passed to the next program
+    struct journal *journal;        // borrowed; synced before the exec
+    const char *build;              // borrowed; version of this program
+    size_t store_version;           // schema version of this program's database
     int listener, asker;            // -1: none
     struct succession_message wish; // owned
     const char *program;            // into it, once it is granted; else NULL
@@ -57,14 +61,18 @@ struct succession {
 // Was this process a runner before it was this program?
 bool succession_is_heir(void);
 // Takes over what that runner left. False, said in the log: it cannot be read, and all runs are lost.
-bool succession_inherit(struct runner *runner) WARN_UNUSED;
+bool succession_inherit(struct succession *succession) WARN_UNUSED;
 // When the runner is ready: listens, and tells who asked for this runner that it is here.
-void succession_open(struct runner *runner);
-void succession_close(struct runner *runner);
+void succession_open(struct succession *succession);
+void succession_close(struct succession *succession);
 
 int succession_descriptor(const struct succession *succession); // to be polled for reading; -1: none
-void succession_read(struct runner *runner);
-// Does not return once the time has come, unless the exec fails.
-void succession_tick(struct runner *runner, uint64_t now_ms);
+// Call when the descriptor is readable. Returns true if an upgrade was accepted: the caller must then stop
+// the network process. `is_exiting`: the runner has been asked to stop, so upgrades are refused.
+bool succession_read(struct succession *succession, bool is_exiting) WARN_UNUSED;
+// Executes the new program once the network process is down and no start is pending; does not return then.
+// Returns true if an accepted upgrade was aborted: the caller may restart the network process.
+bool succession_tick(struct succession *succession, bool is_exiting, bool is_network_down,
+                     uint64_t now_ms) WARN_UNUSED;
 
 #endif

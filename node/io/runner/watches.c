@@ -11,11 +11,10 @@
 #include "node/io/clock.h"
 #include "node/io/notice.h"
 #include "node/io/runner/exec/spawn.h"
-#include "node/io/runner/runner_state.h"
 
-void watches_init(struct watches *watches)
+void watches_init(struct watches *watches, struct evidence *evidence, struct child *child)
 {
-    *watches = (struct watches){.ready = epoll_create1(EPOLL_CLOEXEC)};
+    *watches = (struct watches){.evidence = evidence, .child = child, .ready = epoll_create1(EPOLL_CLOEXEC)};
 }
 
 // Its process stays known until it is reaped: that counts as a death.
@@ -97,18 +96,18 @@ static struct watches_item *find_item(const struct watches *watches, const struc
     return NULL;
 }
 
-static void tell_trouble(struct runner *runner, const struct watches_item *item)
+static void tell_trouble(struct watches *watches, const struct watches_item *item)
 {
     struct frame frame = {.kind = FRAME_WATCH};
     frame.start = (struct frame_start){
         .definition = item->definition, .trigger = item->trigger, .cause = FRAME_FILE, .attempt = 1};
     memcpy(frame.reason, item->trouble, sizeof frame.reason);
-    runner_send(runner, &frame, NULL);
+    child_send(watches->child, &frame);
 }
 
 // In words; "": there is none.
 PRINTF_LIKE(3, 4)
-static void set_trouble(struct runner *runner, struct watches_item *item, const char *format, ...)
+static void set_trouble(struct watches *watches, struct watches_item *item, const char *format, ...)
 {
     char text[FRAME_REASON_ROOM];
     FORMAT_TEXT(text, format);
@@ -117,7 +116,7 @@ static void set_trouble(struct runner *runner, struct watches_item *item, const 
         return;
     item->is_told = true;
     memcpy(item->trouble, text, sizeof item->trouble);
-    tell_trouble(runner, item);
+    tell_trouble(watches, item);
 }
 
 static void add(struct watches *watches, const struct hash *definition, uint16_t trigger)
@@ -153,26 +152,29 @@ static void retire(const struct watches *watches, struct watches_item *item)
     item->former_pid = item->pid;
 }
 
-void watches_offer(struct runner *runner, const struct hash *definition)
+void watches_offer(struct watches *watches, const struct hash *definition)
 {
     struct arena arena = {0};
     struct definition decoded;
-    if (!definition_cache_decode(&runner->evidence.definitions, definition, &arena, &decoded))
+    if (!definition_cache_decode(&watches->evidence->definitions, definition, &arena, &decoded))
         return;
     for (size_t i = 0; i < decoded.trigger_count; i++) {
-        const struct watches_item *item = find_item(&runner->watches, definition, (uint16_t)i);
+        const struct watches_item *item = find_item(watches, definition, (uint16_t)i);
         if (decoded.triggers[i].kind == DEFINITION_FILE && !item)
-            add(&runner->watches, definition, (uint16_t)i);
+            add(watches, definition, (uint16_t)i);
         else if (item && item->trouble[0])
-            tell_trouble(runner, item); // who offers it may be new
+            tell_trouble(watches, item); // who offers it may be new
     }
     arena_deinit(&arena);
 }
 
-static void start(struct runner *runner, struct watches_item *item, const struct check *check,
-                  uint64_t now_ms)
+void watches_enable(struct watches *watches, struct watches_item *item, const struct definition *definition,
+                    const struct account *user, uint64_t now_ms)
 {
-    const struct definition_trigger *trigger = &check->definition.triggers[item->trigger];
+    bool is_needed = !item->pid || (item->is_adopted && item->output >= 0);
+    if (!is_needed || now_ms < item->retry_ms)
+        return;
+    const struct definition_trigger *trigger = &definition->triggers[item->trigger];
     char changes[24], quiet[24], throttle[24];
     snprintf(changes, sizeof changes, "%u", (unsigned)trigger->changes);
     snprintf(quiet, sizeof quiet, "%llu", (unsigned long long)trigger->quiet_ms);
@@ -186,45 +188,34 @@ static void start(struct runner *runner, struct watches_item *item, const struct
     const struct spawn_request request = {.argv = argv,
                                           .environment = environment,
                                           .path = "/",
-                                          .account = &check->user,
+                                          .account = user,
                                           .directory = "/",
                                           .input = item->pid ? item->output : 0};
     struct spawn_process process;
     struct reason reason;
     if (!spawn_start(&request, &process, &reason)) {
-        set_trouble(runner, item, "cannot watch %.70s: %.60s", trigger->path, reason.text);
+        set_trouble(watches, item, "cannot watch %.70s: %.60s", trigger->path, reason.text);
         item->retry_ms = now_ms + WATCHES_RETRY_MS_MAX;
         return;
     }
     close(process.errors);
     if (item->pid)
-        retire(&runner->watches, item);
+        retire(watches, item);
     item->is_adopted = false;
     item->pid = process.pid;
     item->output = process.output;
     item->started_ms = now_ms;
-    listen_to(&runner->watches, item);
+    listen_to(watches, item);
 }
 
-// In force, allowed, meant for this node, with a user there is: then it is watched.
-static void follow(struct runner *runner, struct watches_item *item, uint64_t now_ms)
+void watches_disable(struct watches *watches, struct watches_item *item, const char *user_trouble,
+                     const char *user)
 {
-    struct check check;
-    const struct check_world world = runner_world(runner);
-    const struct frame_start standing = {.definition = item->definition, .trigger = item->trigger};
-    int outcome = check_standing(&check, &world, &standing);
-    bool may_run = outcome == 0 && !check.user_trouble;
-    if (outcome == CHECK_NEED)
-        runner_send(runner, &(struct frame){.kind = FRAME_NEED, .record = item->definition}, NULL);
-    else if (!may_run) {
-        end(item);
-        if (outcome == 0)
-            set_trouble(runner, item, "cannot watch: %s: %.60s", check.user_trouble, check.user.name);
-        else
-            set_trouble(runner, item, "%s", "");
-    } else if ((!item->pid || (item->is_adopted && item->output >= 0)) && now_ms >= item->retry_ms)
-        start(runner, item, &check, now_ms);
-    check_deinit(&check);
+    end(item);
+    if (user_trouble)
+        set_trouble(watches, item, "cannot watch: %s: %.60s", user_trouble, user);
+    else
+        set_trouble(watches, item, "%s", "");
 }
 
 // --- news --------------------------------------------------------------------
@@ -255,7 +246,7 @@ static void print_news(const struct watch_report *report, char out[FRAME_NAME_RO
         snprintf(out + strlen(out), FRAME_NAME_ROOM - strlen(out), " and %u more", report->count - 1);
 }
 
-static void tell(struct runner *runner, struct watches_news *news, uint64_t now_ms)
+static void tell(struct watches *watches, struct watches_news *news, uint64_t now_ms)
 {
     struct frame frame = {.kind = FRAME_HAPPENED, .record = news->definition};
     frame.start = (struct frame_start){.definition = news->definition,
@@ -265,15 +256,15 @@ static void tell(struct runner *runner, struct watches_news *news, uint64_t now_
                                        .attempt = 1};
     print_news(&news->report, frame.name);
     news->told_ms = now_ms;
-    runner_send(runner, &frame, NULL);
+    child_send(watches->child, &frame);
 }
 
 // What a person has to do about it; errno is the kernel's word.
-static void take_state(struct runner *runner, struct watches_item *item, int problem)
+static void take_state(struct watches *watches, struct watches_item *item, int problem)
 {
     struct arena arena = {0};
     struct definition definition;
-    if (!definition_cache_decode(&runner->evidence.definitions, &item->definition, &arena, &definition))
+    if (!definition_cache_decode(&watches->evidence->definitions, &item->definition, &arena, &definition))
         return;
     const struct definition_trigger *trigger = &definition.triggers[item->trigger];
     bool is_folder = trigger->name && trigger->name[0];
@@ -282,17 +273,16 @@ static void take_state(struct runner *runner, struct watches_item *item, int pro
                        : problem == EACCES  ? "not readable for user "
                                             : strerror(problem);
     if (problem)
-        set_trouble(runner, item, "waits for %.70s: %s%s", trigger->path, word,
+        set_trouble(watches, item, "waits for %.70s: %s%s", trigger->path, word,
                     problem == EACCES ? definition.user : "");
     else
-        set_trouble(runner, item, "%s", "");
+        set_trouble(watches, item, "%s", "");
     arena_deinit(&arena);
 }
 
-static void take_report(struct runner *runner, const struct watches_item *item,
+static void take_report(struct watches *watches, const struct watches_item *item,
                         const struct watch_report *report)
 {
-    struct watches *watches = &runner->watches;
     if (!watch_report_is_valid(report) || !report->count || watches->news_count == WATCHES_NEWS_COUNT_MAX) {
         if (!watches->lost_count++)
             notice_say(EFFECT_WARNING, "changes of files come faster than their jobs run; some are left out");
@@ -305,19 +295,19 @@ static void take_report(struct runner *runner, const struct watches_item *item,
                                   .wall_ms = clock_wall_ms(),
                                   .seen_ms = clock_now_ms()};
     clock_entropy(made->token.b, sizeof made->token.b);
-    tell(runner, made, made->seen_ms);
+    tell(watches, made, made->seen_ms);
 }
 
-void watches_read(struct runner *runner)
+void watches_read(struct watches *watches)
 {
-    for (size_t i = 0; i < runner->watches.count; i++) {
-        struct watches_item *item = &runner->watches.items[i];
+    for (size_t i = 0; i < watches->count; i++) {
+        struct watches_item *item = &watches->items[i];
         struct watch_report report;
         ssize_t size = item->output < 0 ? 0 : read(item->output, &report, sizeof report);
         if (size == (ssize_t)sizeof report && watch_report_is_valid(&report) && !report.count)
-            take_state(runner, item, report.problem);
+            take_state(watches, item, report.problem);
         else if (size == (ssize_t)sizeof report)
-            take_report(runner, item, &report);
+            take_report(watches, item, &report);
         else if (item->output >= 0 && (size >= 0 || errno != EAGAIN))
             cut_off(item); // it ended, or talks nonsense
     }
@@ -334,22 +324,22 @@ static void forget_old(struct watches *watches, uint64_t now_ms)
         watches->lost_count = 0;
 }
 
-void watches_tick(struct runner *runner, uint64_t now_ms)
+void watches_prune(struct watches *watches, bool is_stopping)
 {
-    struct watches *watches = &runner->watches;
     size_t kept = 0;
     for (size_t i = 0; i < watches->count; i++) {
-        struct watches_item item = watches->items[i];
-        if (floors_has_definition(&runner->evidence.floors, &item.definition) && !runner->is_stopping) {
-            follow(runner, &item, now_ms);
-            watches->items[kept++] = item;
-        } else {
-            end(&item);
-        }
+        if (!is_stopping && floors_has_definition(&watches->evidence->floors, &watches->items[i].definition))
+            watches->items[kept++] = watches->items[i];
+        else
+            end(&watches->items[i]);
     }
     watches->count = kept;
+}
+
+void watches_tick(struct watches *watches, uint64_t now_ms)
+{
     forget_old(watches, now_ms);
     for (size_t i = 0; i < watches->news_count; i++)
         if (watches->news[i].told_ms != UINT64_MAX && now_ms - watches->news[i].told_ms >= WATCHES_TELL_MS)
-            tell(runner, &watches->news[i], now_ms);
+            tell(watches, &watches->news[i], now_ms);
 }

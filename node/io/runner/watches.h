@@ -11,11 +11,11 @@
 
 #include <sys/types.h>
 
-#include "node/io/runner/authorize/check.h"
+#include "node/io/runner/exec/account.h"
+#include "node/io/runner/sandbox/child.h"
+#include "node/io/runner/trust/evidence.h"
 #include "node/io/watch/watch.h"
 #include "node/io/watch/watch_report.h"
-
-struct runner;
 
 enum {
     WATCHES_COUNT_MAX = 64, // processes
@@ -51,6 +51,8 @@ struct watches_news {
 };
 
 struct watches {
+    struct evidence *evidence;  // borrowed; the source of definitions
+    struct child *child;        // borrowed; receives file events and watcher status
     struct watches_item *items; // owned
     size_t count, capacity;
     struct watches_news *news; // owned, the oldest first
@@ -59,15 +61,24 @@ struct watches {
     int ready;           // an epoll descriptor over all outputs; -1: not open
 };
 
-void watches_init(struct watches *watches);
+void watches_init(struct watches *watches, struct evidence *evidence, struct child *child);
 void watches_deinit(struct watches *watches); // ends all of them
 // One that an earlier program of this process watched with (bequest.h). It soon gets a successor,
 // and no change is missed (watch.h).
 void watches_adopt(struct watches *watches, const struct watches_item *item);
 // A definition was fed and accepted: watch for it if it has file triggers.
-void watches_offer(struct runner *runner, const struct hash *definition);
-void watches_read(struct runner *runner);                  // `ready` is
-void watches_tick(struct runner *runner, uint64_t now_ms); // each beat
+void watches_offer(struct watches *watches, const struct hash *definition);
+void watches_read(struct watches *watches); // call when `ready` is readable
+// Ends and removes the watches whose definition is no longer current; all of them if `is_stopping`.
+void watches_prune(struct watches *watches, bool is_stopping);
+// The item's job may run here: starts its watcher as `user`, unless one is running or is backing off.
+void watches_enable(struct watches *watches, struct watches_item *item, const struct definition *definition,
+                    const struct account *user, uint64_t now_ms);
+// The item's job may not run here: ends its watcher. `user_trouble` is NULL, or why `user` was not found.
+void watches_disable(struct watches *watches, struct watches_item *item, const char *user_trouble,
+                     const char *user);
+// Expires old file events and resends those that no START has consumed. Call once a second.
+void watches_tick(struct watches *watches, uint64_t now_ms);
 bool watches_has(const struct watches *watches, pid_t pid);
 void watches_ended(struct watches *watches, pid_t pid, uint64_t now_ms); // it was reaped
 // What was told under this token; NULL: nothing.

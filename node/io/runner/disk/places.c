@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "node/io/clock.h"
-#include "node/io/listen.h"
 #include "node/io/notice.h"
 #include "node/io/socket.h"
 
@@ -20,7 +19,7 @@ enum { ADVERTISE, SEED, KIND_COUNT };
 static const struct {
     const char *option;
     uint16_t port;
-} KINDS[KIND_COUNT] = {[ADVERTISE] = {"--advertise", 0}, [SEED] = {"--seed", LISTEN_PORT_DEFAULT}};
+} KINDS[KIND_COUNT] = {[ADVERTISE] = {"--advertise", 0}, [SEED] = {"--seed", SOCKET_PORT_DEFAULT}};
 
 struct places {
     struct places_wish wish;

@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "node/io/daemon.h"
+#include "node/io/clock.h"
 #include "node/io/notice.h"
 
 #if defined(__has_feature)
@@ -82,6 +82,23 @@ void child_closed(struct child *child, uint64_t now_ms)
     child->kill_at_ms = now_ms + CHILD_EXIT_MS;
 }
 
+void child_send_pipes(struct child *child, const struct frame *frame, int output, int errors)
+{
+    if (!child_can_talk(child))
+        return;
+    const int pipes[LINK_DESCRIPTOR_COUNT_MAX] = {output, errors};
+    int outcome = link_send(&child->link, frame, pipes, output >= 0 ? COUNT_OF(pipes) : 0);
+    if (outcome == LINK_FULL)
+        child_end(child, "it does not read what it is told");
+    else if (outcome != 0)
+        child_closed(child, clock_now_ms());
+}
+
+void child_send(struct child *child, const struct frame *frame)
+{
+    child_send_pipes(child, frame, -1, -1);
+}
+
 void child_stop(struct child *child, uint64_t now_ms)
 {
     child->is_stopping = true;
@@ -107,8 +124,8 @@ static void say_end(const struct child *child, int status)
         notice_say(EFFECT_WARNING,
                    "network process %ld was ended by signal %d; jobs go on, next start in %llu ms",
                    (long)child->pid, WTERMSIG(status), (unsigned long long)child->retry_ms);
-    else if (WEXITSTATUS(status) != DAEMON_LEFT && WEXITSTATUS(status) != DAEMON_AGAIN &&
-             (WEXITSTATUS(status) != DAEMON_REFUSED || child->starts > 1))
+    else if (WEXITSTATUS(status) != CHILD_STATUS_LEFT && WEXITSTATUS(status) != CHILD_STATUS_CLOCK_BACK &&
+             (WEXITSTATUS(status) != CHILD_STATUS_REFUSED || child->starts > 1))
         notice_say(EFFECT_WARNING, "network process %ld exited with %d; jobs go on, next start in %llu ms",
                    (long)child->pid, WEXITSTATUS(status), (unsigned long long)child->retry_ms);
 }

@@ -10,7 +10,7 @@
 // It is this same program (/proc/self/exe) with CHILD_ARGUMENT as its first argument, then whatever the
 // runner was told to pass on, and three open descriptors. It starts in DIR/net, as the owner of DIR/net
 // when we are root. A death is answered by a new start after 0.1 s, doubling to 30 s; 60 s of life
-// reset that; whether another start makes sense, its exit status says (node/io/daemon.h). A network process
+// reset that; whether another start makes sense, its exit status says (CHILD_STATUS_*). A network process
 // that says nothing for 5 s (20 s after its start) is killed: it holds no state that a kill could lose.
 #ifndef NODE_IO_RUNNER_SANDBOX_CHILD_H
 #define NODE_IO_RUNNER_SANDBOX_CHILD_H
@@ -32,6 +32,16 @@ enum {
     CHILD_FIRST_WORD_MS = 20000,
     CHILD_STOP_MS = 5000,
     CHILD_EXIT_MS = 2000, // from closing its socket to its exit
+};
+
+enum { // exit status of the network process
+    CHILD_STATUS_ENDED = 0,
+    CHILD_STATUS_FAILED = 1, // a restart may help
+    CHILD_STATUS_REFUSED =
+        3,                 // a restart will not help (port in use, no keys, damaged store); cause is logged
+    CHILD_STATUS_LEFT = 4, // the node has left its fleet: the agent must exit
+    CHILD_STATUS_CLOCK_BACK =
+        5, // the clock was ahead and jumped back: restart without the work done meanwhile
 };
 
 enum child_state {
@@ -67,6 +77,11 @@ void child_init(struct child *child, const struct agent_dir *dir, int control);
 
 // True when a frame can be sent.
 bool child_can_talk(const struct child *child);
+// Sends a frame, or drops it if no network process is connected: the next one is sent the current state. A
+// process that has closed its socket or does not read is ended.
+void child_send(struct child *child, const struct frame *frame);
+// Like child_send, and also passes a run's stdout and stderr pipes (borrowed), unless `output` is -1.
+void child_send_pipes(struct child *child, const struct frame *frame, int output, int errors);
 void child_heard(struct child *child, uint64_t now_ms);
 // The runner itself was away: silence meanwhile says nothing.
 void child_forgive(struct child *child, uint64_t now_ms);
