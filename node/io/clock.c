@@ -70,22 +70,6 @@ bool clock_synchronised(uint32_t *ret_error_ms)
     return is_kept;
 }
 
-void clock_init_change(pthread_cond_t *change)
-{
-    pthread_condattr_t attributes;
-    pthread_condattr_init(&attributes);
-    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    pthread_cond_init(change, &attributes);
-    pthread_condattr_destroy(&attributes);
-}
-
-bool clock_wait(pthread_cond_t *change, pthread_mutex_t *mutex, uint64_t until_ms)
-{
-    const struct timespec until = {.tv_sec = (time_t)(until_ms / 1000),
-                                   .tv_nsec = (long)(until_ms % 1000) * 1000000};
-    return pthread_cond_timedwait(change, mutex, &until) == 0;
-}
-
 void clock_entropy(void *out, size_t size)
 {
     randombytes_buf(out, size);

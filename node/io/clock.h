@@ -6,7 +6,6 @@
 #ifndef NODE_IO_CLOCK_H
 #define NODE_IO_CLOCK_H
 
-#include <pthread.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -19,9 +18,6 @@ int64_t clock_offset_ms(void);    // what clock_wall_ms adds to the kernel's clo
 // What the kernel says of the wall clock: is it kept right by a time source, and how wrong may it be?
 // False: it is not, and *ret_error_ms says nothing.
 bool clock_synchronised(uint32_t *ret_error_ms);
-void clock_init_change(pthread_cond_t *change); // in place of pthread_cond_init, for clock_wait
-// Waits for a change that another thread tells of. False: it is clock_now_ms() == until_ms.
-bool clock_wait(pthread_cond_t *change, pthread_mutex_t *mutex, uint64_t until_ms);
 void clock_entropy(void *out, size_t size);
 
 #endif

@@ -1,13 +1,12 @@
 #include "node/io/runner/disk/places.h"
 
-#include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/io/clock.h"
 #include "node/io/notice.h"
 #include "node/io/socket.h"
+#include "node/io/worker.h"
 
 struct found { // in order, so that a name server that turns its answers round moves nobody
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
@@ -25,10 +24,9 @@ struct places {
     struct places_wish wish;
     // The thread's: what was known, why not now.
     struct socket_lookup last[KIND_COUNT][LIMIT_ADDRESS_COUNT_MAX];
-    pthread_mutex_t mutex; // for all below
-    pthread_cond_t change;
+    struct worker worker; // its mutex guards the members below
     struct found found[KIND_COUNT], written[KIND_COUNT];
-    bool is_first_over, is_closing, has_thread;
+    bool is_first_over, is_closing;
     char texts[KIND_COUNT * LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_ROOM];
 };
 
@@ -78,27 +76,28 @@ static uint64_t look_up_all(struct places *places)
     bool is_whole = true;
     for (size_t kind = 0; kind < KIND_COUNT; kind++)
         is_whole &= look_up(places, kind, &found[kind]);
-    pthread_mutex_lock(&places->mutex);
+    pthread_mutex_lock(&places->worker.mutex);
     memcpy(places->found, found, sizeof found);
     places->is_first_over = true;
-    pthread_cond_broadcast(&places->change);
-    pthread_mutex_unlock(&places->mutex);
+    pthread_cond_broadcast(&places->worker.change);
+    pthread_mutex_unlock(&places->worker.mutex);
     return clock_now_ms() + (is_whole ? PLACES_AGE_MS : PLACES_RETRY_MS);
 }
 
 static void *serve(void *argument)
 {
     struct places *places = argument;
-    bool is_closing = false;
-    while (!is_closing) {
+    for (;;) {
         uint64_t until_ms = look_up_all(places);
-        pthread_mutex_lock(&places->mutex);
-        while (!places->is_closing && clock_wait(&places->change, &places->mutex, until_ms))
+        pthread_mutex_lock(&places->worker.mutex);
+        while (!places->is_closing && worker_wait(&places->worker, until_ms))
             continue;
-        is_closing = places->is_closing;
-        pthread_mutex_unlock(&places->mutex);
+        if (places->is_closing)
+            break;
+        pthread_mutex_unlock(&places->worker.mutex);
     }
-    free(places);
+    if (worker_release(&places->worker))
+        free(places);
     return NULL;
 }
 
@@ -118,18 +117,9 @@ static bool has_names(const struct places_wish *wish)
 struct places *places_open(const struct places_wish *wish)
 {
     struct places *places = base_alloc(1, sizeof *places);
-    sigset_t all, before;
-    pthread_t thread;
     places->wish = *wish;
-    pthread_mutex_init(&places->mutex, NULL);
-    clock_init_change(&places->change);
-    sigfillset(&all); // they are for the thread of the runner
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    places->has_thread = has_names(wish) && !pthread_create(&thread, NULL, serve, places);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (places->has_thread)
-        pthread_detach(thread);
-    else
+    worker_init(&places->worker);
+    if (!has_names(wish) || worker_start(&places->worker, serve, places, 0) != 0)
         (void)look_up_all(places);
     return places;
 }
@@ -138,11 +128,11 @@ size_t places_write(struct places *places, const char **words)
 {
     uint64_t until_ms = clock_now_ms() + PLACES_PATIENCE_MS;
     size_t count = 0;
-    pthread_mutex_lock(&places->mutex);
-    while (!places->is_first_over && clock_wait(&places->change, &places->mutex, until_ms))
+    pthread_mutex_lock(&places->worker.mutex);
+    while (!places->is_first_over && worker_wait(&places->worker, until_ms))
         continue;
     memcpy(places->written, places->found, sizeof places->found);
-    pthread_mutex_unlock(&places->mutex);
+    pthread_mutex_unlock(&places->worker.mutex);
     for (size_t kind = 0; kind < KIND_COUNT; kind++)
         for (size_t i = 0; i < places->written[kind].count; i++) {
             char *text = places->texts[count / 2];
@@ -164,21 +154,18 @@ static bool is_equal(const struct found *a, const struct found *b)
 bool places_have_moved(struct places *places)
 {
     bool has_moved = false;
-    pthread_mutex_lock(&places->mutex);
+    pthread_mutex_lock(&places->worker.mutex);
     for (size_t kind = 0; kind < KIND_COUNT; kind++)
         has_moved |= !is_equal(&places->found[kind], &places->written[kind]);
-    pthread_mutex_unlock(&places->mutex);
+    pthread_mutex_unlock(&places->worker.mutex);
     return has_moved;
 }
 
 void places_close(struct places *places)
 {
-    if (!places->has_thread) {
-        free(places);
-        return;
-    }
-    pthread_mutex_lock(&places->mutex);
+    pthread_mutex_lock(&places->worker.mutex);
     places->is_closing = true;
-    pthread_cond_broadcast(&places->change);
-    pthread_mutex_unlock(&places->mutex);
+    pthread_cond_broadcast(&places->worker.change);
+    if (worker_release(&places->worker))
+        free(places);
 }

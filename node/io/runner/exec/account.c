@@ -2,21 +2,19 @@
 
 #include <errno.h>
 #include <grp.h>
-#include <pthread.h>
 #include <pwd.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "node/io/clock.h"
+#include "node/io/worker.h"
 
 // Shared with the thread that asks; whoever lets go of it last frees it.
 struct account_question {
-    pthread_mutex_t mutex; // for all below
-    pthread_cond_t change;
-    bool is_answered, is_left; // by the thread; by the cache
+    struct worker worker; // its mutex guards the members below
+    bool is_answered;
     bool is_known;
     struct account account;
 };
@@ -75,29 +73,31 @@ static bool read_account(struct account *account)
     return read_groups(account);
 }
 
-// The mutex is held, and is not there any more afterwards.
-static void let_go(struct account_question *question, bool is_last)
+// The mutex must be locked.
+static void release(struct account_question *question)
 {
-    pthread_mutex_unlock(&question->mutex);
-    if (!is_last)
+    if (!worker_release(&question->worker))
         return;
-    pthread_cond_destroy(&question->change);
-    pthread_mutex_destroy(&question->mutex);
     free(question->account.groups);
     free(question);
 }
 
-static void *answer(void *argument)
+// Returns with the mutex locked.
+static void look_up(struct account_question *question)
 {
-    struct account_question *question = argument;
     struct account account = question->account;
     bool is_known = read_account(&account);
-    pthread_mutex_lock(&question->mutex);
+    pthread_mutex_lock(&question->worker.mutex);
     question->account = account;
     question->is_known = is_known;
     question->is_answered = true;
-    pthread_cond_signal(&question->change);
-    let_go(question, question->is_left);
+    pthread_cond_signal(&question->worker.change);
+}
+
+static void *serve(void *question)
+{
+    look_up(question);
+    release(question);
     return NULL;
 }
 
@@ -106,19 +106,12 @@ static void *answer(void *argument)
 static struct account_question *ask(const char *name)
 {
     struct account_question *question = base_alloc(1, sizeof *question);
-    sigset_t all, before;
-    pthread_t thread;
     snprintf(question->account.name, sizeof question->account.name, "%s", name);
-    pthread_mutex_init(&question->mutex, NULL);
-    clock_init_change(&question->change);
-    sigfillset(&all); // they are for the thread of the runner
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = pthread_create(&thread, NULL, answer, question);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (error)
-        answer(question); // late is better than never
-    else
-        pthread_detach(thread);
+    worker_init(&question->worker);
+    if (worker_start(&question->worker, serve, question, 0) != 0) {
+        look_up(question); // no thread is available: blocking is better than failing the run
+        pthread_mutex_unlock(&question->worker.mutex);
+    }
     return question;
 }
 
@@ -127,11 +120,11 @@ static void take_answer(struct account_slot *slot, unsigned patience_ms)
 {
     struct account_question *question = slot->question;
     uint64_t until_ms = clock_now_ms() + patience_ms;
-    pthread_mutex_lock(&question->mutex);
-    while (!question->is_answered && clock_wait(&question->change, &question->mutex, until_ms))
+    pthread_mutex_lock(&question->worker.mutex);
+    while (!question->is_answered && worker_wait(&question->worker, until_ms))
         continue;
     if (!question->is_answered) {
-        pthread_mutex_unlock(&question->mutex);
+        pthread_mutex_unlock(&question->worker.mutex);
         return;
     }
     free(slot->account.groups);
@@ -139,15 +132,14 @@ static void take_answer(struct account_slot *slot, unsigned patience_ms)
     slot->is_known = question->is_known;
     question->account.groups = NULL;
     slot->question = NULL;
-    let_go(question, true);
+    release(question);
 }
 
 static void empty(struct account_slot *slot)
 {
     if (slot->question) {
-        pthread_mutex_lock(&slot->question->mutex);
-        slot->question->is_left = true;
-        let_go(slot->question, slot->question->is_answered);
+        pthread_mutex_lock(&slot->question->worker.mutex);
+        release(slot->question);
     }
     free(slot->account.groups);
     *slot = (struct account_slot){0};

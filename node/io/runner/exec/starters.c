@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 #include <unistd.h>
 
 #include "node/io/clock.h"
+#include "node/io/worker.h"
 
 enum { STACK_SIZE = 512 * 1024 }; // of which little is touched; sanitizers need the room
 
@@ -31,10 +31,9 @@ struct starters_list {
 };
 
 struct starters {
-    pthread_mutex_t mutex; // for all below
-    pthread_cond_t change; // something waits, or all is over
+    struct worker worker; // its mutex guards the members below
     struct starters_list waiting, busy, done;
-    size_t waiting_count, thread_count, idle_count;
+    size_t waiting_count, idle_count;
     uint64_t taken_ms;          // when a thread last took something, or was made
     int null;                   // /dev/null, and again as each of `low` while it is not in use
     int low[STARTERS_COUNT][2]; // where the first threads put a command's pipes; owned
@@ -114,12 +113,12 @@ static void tell(struct starters *starters)
 static void *serve(void *argument)
 {
     struct starters *starters = argument;
-    pthread_mutex_lock(&starters->mutex);
+    pthread_mutex_lock(&starters->worker.mutex);
     const int *low = starters->low_count ? starters->low[--starters->low_count] : NULL;
     for (;;) {
         starters->idle_count++;
         while (!starters->waiting.first && !starters->is_closing)
-            pthread_cond_wait(&starters->change, &starters->mutex);
+            pthread_cond_wait(&starters->worker.change, &starters->worker.mutex);
         starters->idle_count--;
         if (starters->is_closing)
             break;
@@ -129,42 +128,34 @@ static void *serve(void *argument)
         add_last(&starters->busy, item);
         starters->taken_ms = clock_now_ms();
         bool is_wanted = !item->is_given_up;
-        pthread_mutex_unlock(&starters->mutex);
+        pthread_mutex_unlock(&starters->worker.mutex);
         lower_pipes(&item->pipes, low);
         if (is_wanted)
             start_command(item);
         else
             reason_set(&item->done.reason, "it had not begun yet");
         let_go(starters, &item->pipes, low);
-        pthread_mutex_lock(&starters->mutex);
+        pthread_mutex_lock(&starters->worker.mutex);
         take_out(&starters->busy, item);
         add_last(&starters->done, item);
         if (item->is_awaited || !item->done.is_started)
             tell(starters);
     }
-    starters->thread_count--;
-    pthread_cond_broadcast(&starters->change);
-    pthread_mutex_unlock(&starters->mutex);
+    pthread_cond_broadcast(&starters->worker.change);
+    (void)worker_release(&starters->worker); // never the last reference: see starters_close
     return NULL;
 }
 
-// Signals are for the thread of the runner. The mutex is held.
+// The mutex must be locked, here and in add_thread.
+static size_t thread_count(const struct starters *starters)
+{
+    return starters->worker.reference_count - 1;
+}
+
 static int add_thread(struct starters *starters)
 {
-    sigset_t all, before;
-    pthread_attr_t attributes;
-    pthread_t thread;
-    sigfillset(&all);
-    pthread_attr_init(&attributes);
-    pthread_attr_setstacksize(&attributes, STACK_SIZE);
-    pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = pthread_create(&thread, &attributes, serve, starters);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    pthread_attr_destroy(&attributes);
     starters->taken_ms = clock_now_ms();
-    starters->thread_count += error == 0;
-    return error;
+    return worker_start(&starters->worker, serve, starters, STACK_SIZE);
 }
 
 static int open_low(struct starters *starters)
@@ -193,8 +184,7 @@ struct starters *starters_open(void)
     init_list(&starters->waiting);
     init_list(&starters->busy);
     init_list(&starters->done);
-    pthread_mutex_init(&starters->mutex, NULL);
-    pthread_cond_init(&starters->change, NULL);
+    worker_init(&starters->worker);
     starters->null = -1;
     starters->ready = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     int error = starters->ready < 0 || open_low(starters) < 0 ? errno : add_thread(starters);
@@ -222,21 +212,20 @@ void starters_close(struct starters *starters)
 {
     if (!starters)
         return;
-    pthread_mutex_lock(&starters->mutex);
+    pthread_mutex_lock(&starters->worker.mutex);
     starters->is_closing = true;
-    pthread_cond_broadcast(&starters->change);
-    while (starters->thread_count && !starters->busy.first)
-        pthread_cond_wait(&starters->change, &starters->mutex);
-    bool is_over = !starters->thread_count;
-    pthread_mutex_unlock(&starters->mutex);
-    if (!is_over)
-        return; // one still waits for a file system, with all this in its hands; the process ends now
+    pthread_cond_broadcast(&starters->worker.change);
+    while (thread_count(starters) && !starters->busy.first)
+        pthread_cond_wait(&starters->worker.change, &starters->worker.mutex);
+    if (thread_count(starters)) { // one is blocked on a file system: leak the state, the process is exiting
+        pthread_mutex_unlock(&starters->worker.mutex);
+        return;
+    }
+    (void)worker_release(&starters->worker);
     free_items(&starters->waiting);
     free_items(&starters->done);
     close_low(starters);
     close(starters->ready);
-    pthread_cond_destroy(&starters->change);
-    pthread_mutex_destroy(&starters->mutex);
     free(starters);
 }
 
@@ -295,25 +284,25 @@ struct starters_item *starters_add(struct starters *starters, const struct run_i
     item->pipes = *pipes;
     item->done.run = *run;
     item->starters = starters;
-    pthread_mutex_lock(&starters->mutex);
+    pthread_mutex_lock(&starters->worker.mutex);
     add_last(&starters->waiting, item);
-    if (++starters->waiting_count > starters->idle_count && starters->thread_count < STARTERS_COUNT)
+    if (++starters->waiting_count > starters->idle_count && thread_count(starters) < STARTERS_COUNT)
         (void)add_thread(starters); // else those there are do it
-    pthread_cond_signal(&starters->change);
-    pthread_mutex_unlock(&starters->mutex);
+    pthread_cond_signal(&starters->worker.change);
+    pthread_mutex_unlock(&starters->worker.mutex);
     return item;
 }
 
 bool starters_take(struct starters *starters, struct starters_done *ret_done)
 {
     uint64_t count;
-    pthread_mutex_lock(&starters->mutex);
+    pthread_mutex_lock(&starters->worker.mutex);
     struct starters_item *item = starters->done.first;
     if (item)
         take_out(&starters->done, item);
     else if (starters->is_ready)
         starters->is_ready = read(starters->ready, &count, sizeof count) < 0;
-    pthread_mutex_unlock(&starters->mutex);
+    pthread_mutex_unlock(&starters->worker.mutex);
     if (!item)
         return false;
     *ret_done = item->done;
@@ -330,22 +319,22 @@ static pid_t pid_of(const struct starters_item *item)
 void starters_give_up(struct starters_item *item)
 {
     struct starters *starters = item->starters;
-    pthread_mutex_lock(&starters->mutex);
+    pthread_mutex_lock(&starters->worker.mutex);
     item->is_given_up = true;
     // Not reaped: only who takes it from `done` lets that happen, or its thread at its end.
     if (pid_of(item) > 0)
         kill(pid_of(item), SIGKILL);
-    pthread_mutex_unlock(&starters->mutex);
+    pthread_mutex_unlock(&starters->worker.mutex);
 }
 
 void starters_await(struct starters_item *item)
 {
     struct starters *starters = item->starters;
-    pthread_mutex_lock(&starters->mutex);
+    pthread_mutex_lock(&starters->worker.mutex);
     item->is_awaited = true;
     if (starters->done.first) // it may be among them
         tell(starters);
-    pthread_mutex_unlock(&starters->mutex);
+    pthread_mutex_unlock(&starters->worker.mutex);
 }
 
 static struct starters_item *find(const struct starters_list *list, pid_t pid)
@@ -358,14 +347,14 @@ static struct starters_item *find(const struct starters_list *list, pid_t pid)
 
 bool starters_has(struct starters *starters, pid_t pid)
 {
-    pthread_mutex_lock(&starters->mutex);
+    pthread_mutex_lock(&starters->worker.mutex);
     struct starters_item *item = find(&starters->busy, pid);
     bool is_done = !item && find(&starters->done, pid);
     if (item)
         item->is_awaited = true;
     if (is_done)
         tell(starters);
-    pthread_mutex_unlock(&starters->mutex);
+    pthread_mutex_unlock(&starters->worker.mutex);
     return item || is_done;
 }
 
@@ -373,16 +362,16 @@ void starters_tick(struct starters *starters, uint64_t now_ms)
 {
     if (now_ms < starters_deadline_ms(starters))
         return;
-    pthread_mutex_lock(&starters->mutex);
+    pthread_mutex_lock(&starters->worker.mutex);
     (void)add_thread(starters); // when it fails, again after STARTERS_STUCK_MS
-    pthread_mutex_unlock(&starters->mutex);
+    pthread_mutex_unlock(&starters->worker.mutex);
 }
 
 uint64_t starters_deadline_ms(struct starters *starters)
 {
-    pthread_mutex_lock(&starters->mutex);
+    pthread_mutex_lock(&starters->worker.mutex);
     bool is_stuck = starters->waiting.first && !starters->idle_count;
     uint64_t deadline_ms = is_stuck ? starters->taken_ms + STARTERS_STUCK_MS : UINT64_MAX;
-    pthread_mutex_unlock(&starters->mutex);
+    pthread_mutex_unlock(&starters->worker.mutex);
     return deadline_ms;
 }

@@ -1,13 +1,11 @@
 #include "node/io/runner/when/readings.h"
 
-#include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "node/io/clock.h"
+#include "node/io/worker.h"
 
 enum {
     ENTRY_COUNT = 32,
@@ -25,9 +23,7 @@ struct entry {
 
 struct readings {
     struct sensors_machine machine;
-    pthread_mutex_t mutex; // for all below
-    pthread_cond_t change; // a thread came back
-    size_t user_count;     // threads, and the runner
+    struct worker worker; // its mutex guards the members below
     struct entry entries[ENTRY_COUNT];
 };
 
@@ -35,30 +31,17 @@ struct readings *readings_new(const struct sensors_machine *machine)
 {
     struct readings *readings = base_alloc(1, sizeof *readings);
     readings->machine = *machine;
-    readings->user_count = 1;
-    pthread_mutex_init(&readings->mutex, NULL);
-    clock_init_change(&readings->change);
+    worker_init(&readings->worker);
     return readings;
-}
-
-// The mutex is held, and is not afterwards.
-static void leave(struct readings *readings)
-{
-    bool is_last = --readings->user_count == 0;
-    pthread_mutex_unlock(&readings->mutex);
-    if (!is_last)
-        return;
-    pthread_cond_destroy(&readings->change);
-    pthread_mutex_destroy(&readings->mutex);
-    free(readings);
 }
 
 void readings_free(struct readings *readings)
 {
     if (!readings)
         return;
-    pthread_mutex_lock(&readings->mutex);
-    leave(readings);
+    pthread_mutex_lock(&readings->worker.mutex);
+    if (worker_release(&readings->worker))
+        free(readings);
 }
 
 static void *take(void *argument)
@@ -66,42 +49,14 @@ static void *take(void *argument)
     struct entry *entry = argument;
     struct readings *readings = entry->readings;
     const struct sensors_reading reading = sensors_read(&readings->machine, entry->kind, entry->link);
-    pthread_mutex_lock(&readings->mutex);
+    pthread_mutex_lock(&readings->worker.mutex);
     entry->reading = reading;
     entry->at_ms = clock_now_ms();
     entry->is_out = false;
-    pthread_cond_broadcast(&readings->change);
-    leave(readings);
+    pthread_cond_broadcast(&readings->worker.change);
+    if (worker_release(&readings->worker))
+        free(readings);
     return NULL;
-}
-
-// Signals are for the thread of the runner.
-static bool send_out(struct entry *entry)
-{
-    sigset_t all, before;
-    pthread_attr_t attributes;
-    pthread_t thread;
-    sigfillset(&all);
-    pthread_attr_init(&attributes);
-    pthread_attr_setstacksize(&attributes, STACK_SIZE);
-    pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    entry->is_out = pthread_create(&thread, &attributes, take, entry) == 0;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    pthread_attr_destroy(&attributes);
-    entry->readings->user_count += entry->is_out;
-    return entry->is_out;
-}
-
-static void wait_briefly(struct readings *readings, const struct entry *entry)
-{
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_nsec += READINGS_WAIT_MS * 1000000L;
-    until.tv_sec += until.tv_nsec / 1000000000L;
-    until.tv_nsec %= 1000000000L;
-    while (entry->is_out && pthread_cond_timedwait(&readings->change, &readings->mutex, &until) == 0)
-        continue;
 }
 
 // The one of this sensor, else the oldest that no thread has, emptied. NULL: threads have all.
@@ -129,11 +84,14 @@ static const struct entry *refresh(struct readings *readings, const struct condi
         return entry;
     *entry = (struct entry){.readings = readings, .kind = item->kind, .at_ms = now_ms};
     snprintf(entry->link, sizeof entry->link, "%s", link);
-    if (!send_out(entry)) {
+    entry->is_out = worker_start(&readings->worker, take, entry, STACK_SIZE) == 0;
+    if (!entry->is_out) {
         entry->kind = 0;
         return NULL;
     }
-    wait_briefly(readings, entry);
+    uint64_t until_ms = clock_now_ms() + READINGS_WAIT_MS;
+    while (entry->is_out && worker_wait(&readings->worker, until_ms))
+        continue;
     return entry;
 }
 
@@ -152,7 +110,7 @@ int readings_judge(struct readings *readings, const struct conditions *condition
 {
     static const int WEIGHTS[] = {[READINGS_LOOKING] = 1, [SENSORS_NOT_NOW] = 2, [SENSORS_MISSING] = 3};
     int worst = 0;
-    pthread_mutex_lock(&readings->mutex);
+    pthread_mutex_lock(&readings->worker.mutex);
     for (size_t i = 0; i < conditions->count; i++) {
         struct reason reason;
         const struct conditions_item *item = &conditions->items[i];
@@ -162,6 +120,6 @@ int readings_judge(struct readings *readings, const struct conditions *condition
             *ret_reason = reason;
         }
     }
-    pthread_mutex_unlock(&readings->mutex);
+    pthread_mutex_unlock(&readings->worker.mutex);
     return worst;
 }
