@@ -27,6 +27,17 @@ int file_load(const char *path, size_t size_max, struct buffer *out)
     return error;
 }
 
+int file_write(int file, struct bytes content)
+{
+    for (size_t done = 0; done < content.size;) {
+        ssize_t size = write(file, content.data + done, content.size - done);
+        if (size == 0 || (size < 0 && errno != EINTR))
+            return size ? -errno : -ENOSPC;
+        done += size > 0 ? (size_t)size : 0;
+    }
+    return 0;
+}
+
 bool file_is_there(int directory, const char *name)
 {
     struct stat status;

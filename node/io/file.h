@@ -9,6 +9,7 @@
 // Appends all that is left to read, but stops once `out` is larger than `size_max`: that is no error here.
 int file_read(int file, size_t size_max, struct buffer *out);
 int file_load(const char *path, size_t size_max, struct buffer *out); // the same by its name
+int file_write(int file, struct bytes content) WARN_UNUSED;           // all of it, also after a short write
 bool file_is_there(int directory, const char *name);                  // a link counts, wherever it leads
 // A file in memory that holds this, to be read from its start. Its descriptor, or -1 and errno.
 int file_open_holding(struct bytes content, bool is_kept_in_exec) WARN_UNUSED;

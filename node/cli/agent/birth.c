@@ -12,6 +12,7 @@
 
 #include "node/cli/output/print.h"
 #include "node/io/file.h"
+#include "node/io/file_update.h"
 #include "node/io/store/ballast.h"
 #include "node/io/store/store.h"
 
@@ -127,26 +128,11 @@ static int save_store(const struct agent_dir *dir, const struct birth_records *r
     return error ? error : hand_over(dir, STORE_FILE);
 }
 
-// The folder belongs to the network process: what lies there under that name may be a trap, and is not
-// written to.
+// The network process owns the directory, so an existing entry of that name is replaced and never opened.
 static int save_file(const struct agent_dir *dir, const char *name, struct bytes content)
 {
-    unlinkat(dir->net, name, 0);
-    int file = openat(dir->net, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-    int error = file < 0 ? -errno : 0;
-    for (size_t done = 0; !error && done < content.size;) {
-        ssize_t part = write(file, content.data + done, content.size - done);
-        if (part < 0 && errno != EINTR)
-            error = -errno;
-        done += part > 0 ? (size_t)part : 0;
-    }
-    if (!error && (fchown(file, dir->network_user, dir->network_group) || fsync(file)))
-        error = -errno;
-    if (file >= 0)
-        close(file);
-    if (!error && fsync(dir->net))
-        error = -errno;
-    return error;
+    struct file_update update = {.directory = dir->net, .path = name, .is_sole_writer = true};
+    return file_update_write(&update, content, 0600, dir->network_user, dir->network_group);
 }
 
 int birth_save(const struct agent_dir *dir, const struct birth *birth)

@@ -14,6 +14,7 @@
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
 #include "node/io/file.h"
+#include "node/io/file_update.h"
 
 enum {
     KEY_FILE_VERSION = 1,
@@ -98,37 +99,10 @@ int keystore_create(const char *directory)
     return keystore_prepare(directory);
 }
 
-static int sync_directory_of(const char *path)
-{
-    char part[PATH_MAX];
-    snprintf(part, sizeof part, "%s", path);
-    char *slash = strrchr(part, '/');
-    if (slash)
-        *(slash == part ? slash + 1 : slash) = '\0';
-    int directory = open(slash ? part : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int error = directory < 0 || fsync(directory) ? -errno : 0;
-    if (directory >= 0)
-        close(directory);
-    return error;
-}
-
 static int write_file(const char *path, const char *text, bool may_replace)
 {
-    char *fresh = print_new("%s.%ld", path, (long)getpid());
-    int file = open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-    size_t size = strlen(text);
-    errno = file < 0 ? errno : ENOSPC; // a write that comes short sets none
-    int error = file < 0 || write(file, text, size) != (ssize_t)size || fsync(file) ? -errno : 0;
-    if (file >= 0)
-        close(file);
-    if (!error && (may_replace ? rename(fresh, path) : link(fresh, path)))
-        error = -errno;
-    if (file >= 0 && (error || !may_replace))
-        unlink(fresh);
-    if (!error)
-        error = sync_directory_of(path);
-    free(fresh);
-    return error;
+    struct file_update update = {.directory = AT_FDCWD, .path = path, .must_be_new = !may_replace};
+    return file_update_write(&update, bytes_of_text(text), 0600, (uid_t)-1, (gid_t)-1);
 }
 
 static int read_file(const char *path, char out[KEYSTORE_FILE_ROOM])

@@ -15,6 +15,7 @@
 #include "node/cli/commands.h"
 #include "node/core/ledger/row.h"
 #include "node/io/clock.h"
+#include "node/io/file_update.h"
 #include "proto/sorted.h"
 
 enum {
@@ -248,19 +249,19 @@ static int check_place(const char *path)
     return COMMAND_DONE;
 }
 
-// The one of last night stays until this one is whole.
+// The previous backup is replaced only once the new one is complete and on disk.
 static int write_file(struct backing *backing, const char *path, const char *passphrase)
 {
-    char *fresh = print_new("%s.%ld", path, (long)getpid());
-    FILE *file = fdopen(open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600), "w");
+    struct file_update update = {.directory = AT_FDCWD, .path = path};
+    FILE *file = file_update_begin(&update) == 0 ? fdopen(update.fd, "w") : NULL;
     int status = file ? write_all(backing, file, passphrase) : print_failure("%s: %s", path, strerror(errno));
-    if (status == COMMAND_DONE && (fsync(fileno(file)) != 0 || rename(fresh, path) != 0))
-        status = print_failure("%s: %s", path, strerror(errno));
-    if (file && status != COMMAND_DONE)
-        unlink(fresh);
+    int error = file_update_finish(&update, status == COMMAND_DONE ? 0 : -ECANCELED);
+    bool is_unsupported =
+        update.is_in_place && error == -EINVAL; // some network shares cannot sync a directory
+    if (status == COMMAND_DONE && error && !is_unsupported)
+        status = print_failure("%s: %s", path, strerror(-error));
     if (file)
         fclose(file);
-    free(fresh);
     return status;
 }
 

@@ -21,6 +21,7 @@
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
 #include "node/io/file.h"
+#include "node/io/file_update.h"
 #include "node/io/runner/disk/agent_dir.h"
 
 #define PACKAGED_PROGRAM "/usr/bin/katydid"
@@ -108,24 +109,14 @@ static bool is_installed(const char *path, struct bytes content)
     return has;
 }
 
-// Whole or not at all, and never into the file of a program that runs.
+// Replaces the file atomically, so the binary of a running program is never overwritten in place.
 static int put_file(const char *path, struct bytes content, mode_t mode)
 {
-    char *fresh = print_new("%s.new", path);
-    int error = -file_make_above(path, 0755);
-    unlink(fresh); // a link there is not followed
-    FILE *file = error ? NULL : fopen(fresh, "wxe");
-    if (!error && (!file || fwrite(content.data, 1, content.size, file) != content.size ||
-                   fflush(file) != 0 || fchmod(fileno(file), mode) != 0 || fsync(fileno(file)) != 0))
-        error = errno;
-    if (file)
-        fclose(file);
-    if (!error && rename(fresh, path) != 0)
-        error = errno;
-    if (error)
-        unlink(fresh);
-    free(fresh);
-    return error ? print_failure("%s cannot be written: %s", path, strerror(error)) : COMMAND_DONE;
+    struct file_update update = {.directory = AT_FDCWD, .path = path, .is_sole_writer = true};
+    int error = file_make_above(path, 0755);
+    if (!error)
+        error = file_update_write(&update, content, mode, (uid_t)-1, (gid_t)-1);
+    return error ? print_failure("%s cannot be written: %s", path, strerror(-error)) : COMMAND_DONE;
 }
 
 // ---- what is there ----

@@ -13,8 +13,8 @@
 #include "node/cli/job/job_set.h"
 #include "node/cli/job/wording.h"
 #include "node/cli/output/print.h"
-#include "node/io/clock.h"
 #include "node/io/file.h"
+#include "node/io/file_update.h"
 
 // Alpine and OpenWrt, Debian, SUSE, and last, for the two before lie in it, Red Hat and Arch.
 static const char *const SPOOLS[] = {"/etc/crontabs", "/var/spool/cron/crontabs", "/var/spool/cron/tabs",
@@ -137,25 +137,23 @@ static bool copy_attributes(int from, int to)
     return size >= 0 || errno == ENOTSUP;
 }
 
-// 0 or an errno. No daemon reads a file whose name begins with a dot.
+// Replaces the file and keeps the owner, mode and attributes of `old`. Returns 0, or an errno if it is
+// unchanged.
 static int put_in_place(int folder, const char *name, int old, struct bytes text)
 {
     struct stat status;
-    uint8_t mark[8];
-    clock_entropy(mark, sizeof mark);
-    const struct print_text fresh = print_format(".katydid-%s", print_hex(mark, sizeof mark).text);
-    int file = openat(folder, fresh.text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (file < 0)
-        return errno;
-    errno = ENOSPC; // a write that comes short sets none
-    bool is_done = write(file, text.data, text.size) == (ssize_t)text.size && fstat(old, &status) == 0 &&
-                   copy_attributes(old, file) && fchown(file, status.st_uid, status.st_gid) == 0 &&
-                   fchmod(file, status.st_mode & 07777) == 0 && fsync(file) == 0 &&
-                   renameat(folder, fresh.text, folder, name) == 0;
-    int error = is_done ? 0 : errno;
-    close(file);
-    (void)(is_done ? fsync(folder) : unlinkat(folder, fresh.text, 0));
-    return error;
+    struct file_update update = {.directory = folder, .path = name};
+    int error = file_update_begin(&update);
+    if (!error)
+        error = file_write(update.fd, text);
+    if (!error && (fstat(old, &status) != 0 || !copy_attributes(old, update.fd) ||
+                   fchown(update.fd, status.st_uid, status.st_gid) != 0 ||
+                   fchmod(update.fd, status.st_mode & 07777) != 0))
+        error = -errno;
+    error = file_update_finish(&update, error);
+    if (update.fd >= 0)
+        close(update.fd);
+    return update.is_in_place ? 0 : -error;
 }
 
 // 0, CHANGED or an errno. Whoever owns a folder on the way may have put a link there since the text was read:

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/io/file_update.h"
 #include "node/io/notice.h"
 #include "node/io/store/ballast.h"
 
@@ -142,19 +143,12 @@ static int load(struct applog *log, applog_entry *entry, void *context)
     return r;
 }
 
-static int open_file(struct applog *log, int directory, const char *name, int flags)
-{
-    *log = (struct applog){.directory = directory, .fd = -1};
-    snprintf(log->name, sizeof log->name, "%s", name);
-    log->fd = openat(directory, name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW | flags, 0600);
-    return log->fd < 0 ? -errno : 0;
-}
-
 int applog_open(struct applog *log, int directory, const char *name, applog_entry *entry, void *context)
 {
-    int r = open_file(log, directory, name, 0);
-    if (r == 0)
-        r = load(log, entry, context);
+    *log = (struct applog){.directory = directory};
+    snprintf(log->name, sizeof log->name, "%s", name);
+    log->fd = openat(directory, name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    int r = log->fd < 0 ? -errno : load(log, entry, context);
     if (r == 0)
         r = sync_file(log->fd);
     if (r == 0)
@@ -250,46 +244,30 @@ int applog_sync(struct applog *log)
     return r;
 }
 
-static int swap_files(struct applog *log, struct applog *fresh)
-{
-    int r = sync_file(fresh->fd);
-    if (r == 0 && renameat(log->directory, fresh->name, log->directory, log->name) != 0)
-        r = -errno;
-    if (r != 0)
-        return r;
-    int old = log->fd;
-    log->fd = fresh->fd;
-    log->size_bytes = fresh->size_bytes;
-    log->reserved_bytes = fresh->reserved_bytes;
-    log->unsynced = false;
-    buffer_clear(&log->unwritten);
-    fresh->fd = -1;
-    close(old);
-    r = sync_file(log->directory);
-    log->failed = r != 0;
-    return r;
-}
-
 int applog_replace(struct applog *log, applog_write *write, void *context)
 {
-    struct applog fresh;
-    char name[APPLOG_NAME_ROOM];
+    struct file_update update = {.directory = log->directory, .path = log->name, .is_sole_writer = true};
     if (log->failed)
         return -EIO;
-    int length = snprintf(name, sizeof name, "%s.new", log->name);
-    assert(length > 0 && (size_t)length < sizeof name);
-    int r = open_file(&fresh, log->directory, name, O_TRUNC);
-    if (r != 0)
-        return r;
-    r = start_file(&fresh);
+    int r = file_update_begin(&update);
+    struct applog fresh = {.directory = log->directory, .fd = update.fd};
+    memcpy(fresh.name, log->name, sizeof fresh.name);
+    if (r == 0)
+        r = start_file(&fresh);
     if (r == 0)
         write(context, &fresh);
     if (r == 0)
         r = write_out(&fresh);
-    if (r == 0)
-        r = swap_files(log, &fresh);
-    if (r != 0 && fresh.fd >= 0)
-        unlinkat(log->directory, name, 0);
+    r = file_update_finish(&update, r);
+    if (update.is_in_place) {
+        fresh.fd = log->fd; // to be closed below
+        log->fd = update.fd;
+        log->size_bytes = fresh.size_bytes;
+        log->reserved_bytes = fresh.reserved_bytes;
+        log->unsynced = false;
+        log->failed = r != 0; // the rename may not be durable
+        buffer_clear(&log->unwritten);
+    }
     applog_close(&fresh);
     return r;
 }

@@ -3,10 +3,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sodium.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "node/io/file_update.h"
 
 enum { CHECK_SIZE = 16 };
 
@@ -22,44 +23,13 @@ static void encode(const struct checked_file *file, struct bytes payload, struct
     buffer_add(out, check, sizeof check);
 }
 
-static int write_synced(int fd, const struct checked_file *file, struct bytes content)
-{
-    if (fchmod(fd, 0600) != 0)
-        return -errno;
-    if (file->user != (uid_t)-1 && fchown(fd, file->user, file->group) != 0)
-        return -errno;
-    ssize_t written = write(fd, content.data, content.size);
-    if (written != (ssize_t)content.size)
-        return written < 0 ? -errno : -ENOSPC;
-    return fsync(fd) == 0 ? 0 : -errno;
-}
-
-static int write_beside(const struct checked_file *file, struct bytes content)
-{
-    char beside[64];
-    int length = snprintf(beside, sizeof beside, "%s.new", file->name);
-    assert(length > 0 && (size_t)length < sizeof beside);
-    unlinkat(file->directory, beside, 0); // of a try before, or a link that somebody put there
-    int fd = openat(file->directory, beside, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return -errno;
-    int r = write_synced(fd, file, content);
-    close(fd);
-    if (r == 0 && renameat(file->directory, beside, file->directory, file->name) != 0)
-        r = -errno;
-    if (r != 0)
-        unlinkat(file->directory, beside, 0);
-    else if (fsync(file->directory) != 0)
-        r = -errno;
-    return r;
-}
-
 int checked_file_write(const struct checked_file *file, struct bytes payload)
 {
     struct buffer content = {0};
     assert(payload.size <= CHECKED_FILE_SIZE_MAX);
     encode(file, payload, &content);
-    int r = write_beside(file, buffer_view(&content));
+    struct file_update update = {.directory = file->directory, .path = file->name, .is_sole_writer = true};
+    int r = file_update_write(&update, buffer_view(&content), 0600, file->user, file->group);
     sodium_memzero(content.data, content.size); // it may have been a key
     buffer_deinit(&content);
     return r;
