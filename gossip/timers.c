@@ -4,72 +4,39 @@
 
 void timers_deinit(struct timers *timers)
 {
-    free(timers->heap);
+    heap_deinit(&timers->heap);
+    free(timers->entries);
     *timers = (struct timers){0};
 }
 
-static bool is_before(const struct timers_entry *a, const struct timers_entry *b)
+static void put(struct timers *timers, struct timers_entry *entry, uint32_t index)
 {
-    return a->due_ms != b->due_ms ? a->due_ms < b->due_ms : a->serial < b->serial;
-}
-
-static void timers_put(struct timers *timers, size_t position, struct timers_entry *entry)
-{
-    timers->heap[position - 1] = entry;
-    entry->position = position;
-}
-
-static void timers_rise(struct timers *timers, struct timers_entry *entry, size_t position)
-{
-    while (position > 1 && is_before(entry, timers->heap[position / 2 - 1])) {
-        timers_put(timers, position, timers->heap[position / 2 - 1]);
-        position /= 2;
-    }
-    timers_put(timers, position, entry);
-}
-
-static void timers_sink(struct timers *timers, struct timers_entry *entry, size_t position)
-{
-    for (;;) {
-        size_t child = 2 * position;
-        if (child > timers->count)
-            break;
-        if (child < timers->count && is_before(timers->heap[child], timers->heap[child - 1]))
-            child++;
-        if (!is_before(timers->heap[child - 1], entry))
-            break;
-        timers_put(timers, position, timers->heap[child - 1]);
-        position = child;
-    }
-    timers_put(timers, position, entry);
+    int64_t due_ms = (int64_t)MIN_OF(entry->due_ms, (uint64_t)INT64_MAX);
+    timers->entries[index] = entry;
+    entry->position = index + 1;
+    heap_put(&timers->heap, (struct heap_entry){due_ms, index, entry->serial});
 }
 
 void timers_set(struct timers *timers, struct timers_entry *entry, uint64_t due_ms)
 {
-    timers_remove(timers, entry);
+    GROW(timers->entries, timers->count + 1, timers->capacity);
     entry->due_ms = due_ms;
     entry->serial = timers->serial++;
-    GROW(timers->heap, timers->count + 1, timers->capacity);
-    timers->count++;
-    timers_rise(timers, entry, timers->count);
+    put(timers, entry, entry->position ? entry->position - 1 : (uint32_t)timers->count++);
 }
 
 void timers_remove(struct timers *timers, struct timers_entry *entry)
 {
-    size_t position = entry->position;
-    if (!position)
+    if (!entry->position)
         return;
+    // The last entry takes over the freed index.
+    put(timers, timers->entries[--timers->count], entry->position - 1);
+    heap_remove(&timers->heap, (uint32_t)timers->count);
     entry->position = 0;
-    struct timers_entry *last = timers->heap[--timers->count];
-    if (last == entry)
-        return;
-    if (position > 1 && is_before(last, timers->heap[position / 2 - 1]))
-        timers_rise(timers, last, position);
-    else
-        timers_sink(timers, last, position);
 }
 
 struct timers_entry *timers_first(const struct timers *timers)
 {
-    return timers->count ? timers->heap[0] : NULL;
+    struct heap_entry first;
+    return heap_first(&timers->heap, &first) ? timers->entries[first.index] : NULL;
 }

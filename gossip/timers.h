@@ -1,23 +1,24 @@
-// timers.h - which of many things is due first: a heap of entries embedded in what they belong to.
+// timers.h - timers embedded in the objects they belong to, ordered by proto/heap.h.
 //
 // The owner of an entry keeps it in place while it is in the heap. Entries due at one instant come in
 // the order in which they were set, so a replay sees the same order.
 #ifndef GOSSIP_TIMERS_H
 #define GOSSIP_TIMERS_H
 
-#include "proto/base.h"
+#include "proto/heap.h"
 
 struct timers_entry {
     uint64_t due_ms;
-    uint64_t serial;
-    size_t position; // in the heap, from 1; 0: not in it
+    uint32_t serial;   // breaks ties; a wrap-around only reorders timers that are due at the same time
+    uint32_t position; // index in `entries` plus one; 0: not set
 };
 
 struct timers {
-    struct timers_entry **heap; // owned array of borrowed entries
+    struct heap heap;              // of indexes in `entries`
+    struct timers_entry **entries; // owned array of borrowed entries, unordered
     size_t count;
     size_t capacity;
-    uint64_t serial;
+    uint32_t serial;
 };
 
 void timers_deinit(struct timers *timers);

@@ -7,7 +7,6 @@
 #include "crdt/table_job.h"
 #include "gossip/random.h"
 #include "node/core/api/told.h"
-#include "node/core/calendar/heap.h"
 #include "node/core/cause/comings.h"
 #include "node/core/cause/emissions.h"
 #include "node/core/cause/ends.h"
@@ -55,6 +54,7 @@
 #include "node/core/trigger/dependency_trigger.h"
 #include "node/core/trigger/orders.h"
 #include "node/core/trigger/triggers.h"
+#include "proto/heap.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -18,11 +18,11 @@
 #include <uv.h>
 
 #include "node/core/calendar/every.h"
-#include "node/core/calendar/heap.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/event.h"
 #include "node/io/clock.h"
 #include "node/io/timer.h"
+#include "proto/heap.h"
 
 enum { BATCH = 64, PERIOD_MS = 1000 };
 
@@ -186,7 +186,8 @@ static void run_bare(struct run *run)
     int descriptor = timerfd_create(CLOCK_REALTIME, TFD_CLOEXEC);
     run->entries = base_alloc(run->rate, sizeof *run->entries);
     for (size_t i = 0; i < run->rate; i++)
-        run->entries[i] = (struct heap_entry){run->begin_ms + (int64_t)random_below(PERIOD_MS), (uint32_t)i};
+        run->entries[i] =
+            (struct heap_entry){run->begin_ms + (int64_t)random_below(PERIOD_MS), (uint32_t)i, 0};
     for (size_t i = run->rate; i-- > 0;)
         sift_down(run->entries, run->rate, i, run->entries[i]);
     for (int64_t wall_ms = 0; wall_ms < run->end_ms;) {

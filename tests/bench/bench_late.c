@@ -18,10 +18,10 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "node/core/calendar/heap.h"
 #include "node/core/event.h"
 #include "node/io/clock.h"
 #include "node/io/timer.h"
+#include "proto/heap.h"
 
 struct bench {
     uv_loop_t loop;

@@ -1,5 +1,5 @@
 // test_heap.c - the heap against a sorted list that is too simple to be wrong.
-#include "node/core/calendar/heap.h"
+#include "proto/heap.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -6,12 +6,12 @@
 #ifndef NODE_CORE_CLIENT_ANSWER_H
 #define NODE_CORE_CLIENT_ANSWER_H
 
-#include "node/core/calendar/heap.h"
 #include "node/core/client/watch.h"
 #include "node/core/ledger/history.h"
 #include "proto/base.h"
 #include "proto/bytes.h"
 #include "proto/control.h"
+#include "proto/heap.h"
 #include "proto/ids.h"
 #include "proto/name.h"
 

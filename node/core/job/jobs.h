@@ -8,13 +8,13 @@
 #define NODE_CORE_JOB_JOBS_H
 
 #include "crdt/permission.h"
-#include "node/core/calendar/heap.h"
 #include "node/core/job/owner.h"
 #include "node/core/job/tenure.h"
 #include "node/core/ledger/known.h"
 #include "node/core/queue/estimate.h"
 #include "node/core/queue/queue.h"
 #include "proto/base.h"
+#include "proto/heap.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
 #include "proto/limits.h"

@@ -2,7 +2,6 @@
 
 #include "crdt/stamp.h"
 #include "node/core/calendar/due.h"
-#include "node/core/calendar/heap.h"
 #include "node/core/cause/cause.h"
 #include "node/core/event.h"
 #include "node/core/job/blackout.h"
@@ -22,6 +21,7 @@
 #include "node/core/schedule/stall.h"
 #include "node/core/schedule/whole.h"
 #include "node/core/self/self.h"
+#include "proto/heap.h"
 #include "proto/sorted.h"
 
 #include <stdio.h>

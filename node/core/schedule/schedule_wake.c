@@ -1,7 +1,6 @@
 #include "node/core/schedule/schedule.h"
 
 #include "node/core/calendar/due.h"
-#include "node/core/calendar/heap.h"
 #include "node/core/event.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/fixed_delay.h"
@@ -15,6 +14,7 @@
 #include "node/core/self/clock.h"
 #include "node/core/self/self.h"
 #include "proto/definition.h"
+#include "proto/heap.h"
 
 bool schedule_can_run(const struct schedule *schedule, const struct job *job)
 {

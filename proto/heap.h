@@ -1,18 +1,19 @@
-// heap.h - which of many things is due first.
+// heap.h - a priority queue of timers.
 //
 // A 4-ary min-heap of (due time, index). The index is the caller's own small number (a slot in its
 // table) and at the same time the handle: each index is in the heap at most once, and can be moved
-// or removed by it. Equal due times come out in the order of their indexes, so the order depends on
-// nothing but the contents. 16 bytes per entry and 4 per index, at most doubled by growth.
+// or removed by it. Equal due times are ordered by rank, then by index, so the order depends only on
+// the contents. 16 bytes per entry and 4 per index, at most doubled by growth.
 // Source: D. B. Johnson, "Priority queues with update and finding minimum spanning trees", 1975.
-#ifndef NODE_CORE_CALENDAR_HEAP_H
-#define NODE_CORE_CALENDAR_HEAP_H
+#ifndef PROTO_HEAP_H
+#define PROTO_HEAP_H
 
 #include "proto/base.h"
 
 struct heap_entry {
     int64_t due_ms;
     uint32_t index;
+    uint32_t rank;
 };
 
 struct heap {
@@ -25,7 +26,9 @@ struct heap {
 
 void heap_deinit(struct heap *heap); // a zeroed heap is an empty one
 
-// Adds the index or moves it to another due time.
+// Adds the entry, or replaces the one with the same index.
+void heap_put(struct heap *heap, struct heap_entry entry);
+// The same with rank 0.
 void heap_set(struct heap *heap, uint32_t index, int64_t due_ms);
 bool heap_remove(struct heap *heap, uint32_t index); // false: it was not there
 bool heap_has(const struct heap *heap, uint32_t index);

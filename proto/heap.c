@@ -1,4 +1,4 @@
-#include "node/core/calendar/heap.h"
+#include "proto/heap.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +16,9 @@ void heap_deinit(struct heap *heap)
 
 static bool is_before(const struct heap_entry *a, const struct heap_entry *b)
 {
-    return a->due_ms < b->due_ms || (a->due_ms == b->due_ms && a->index < b->index);
+    if (a->due_ms != b->due_ms)
+        return a->due_ms < b->due_ms;
+    return a->rank != b->rank ? a->rank < b->rank : a->index < b->index;
 }
 
 static void put(struct heap *heap, size_t place, struct heap_entry entry)
@@ -79,16 +81,20 @@ static void make_place(struct heap *heap, uint32_t index)
     heap->place_count = capacity;
 }
 
-void heap_set(struct heap *heap, uint32_t index, int64_t due_ms)
+void heap_put(struct heap *heap, struct heap_entry entry)
 {
-    struct heap_entry entry = {due_ms, index};
-    make_place(heap, index);
-    if (heap->places[index]) {
-        settle(heap, heap->places[index] - 1, entry);
+    make_place(heap, entry.index);
+    if (heap->places[entry.index]) {
+        settle(heap, heap->places[entry.index] - 1, entry);
         return;
     }
     GROW(heap->entries, heap->count + 1, heap->capacity);
     rise(heap, heap->count++, entry);
+}
+
+void heap_set(struct heap *heap, uint32_t index, int64_t due_ms)
+{
+    heap_put(heap, (struct heap_entry){.due_ms = due_ms, .index = index});
 }
 
 bool heap_has(const struct heap *heap, uint32_t index)
