@@ -3,36 +3,31 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/core/calendar/zone.h"
 #include "node/core/calendar/zone_link.h"
 #include "node/io/file.h"
+#include "proto/definition.h"
 #include "proto/limits.h"
 
-static int open_file(const char *folder, const char *name)
+bool zone_source_is_name(const char *name)
 {
-    char path[PATH_MAX];
-    int length = snprintf(path, sizeof path, "%s/%s", folder, name);
-    if (length < 0 || (size_t)length >= sizeof path)
-        return -ENAMETOOLONG;
+    size_t size = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/_+-");
+    return size && !name[size] && name[0] != '/' && name[size - 1] != '/' && !strstr(name, "//");
+}
+
+int zone_source_read(const char *path, struct buffer *out)
+{
+    struct stat status;
     int file = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
-    return file < 0 ? -errno : file;
-}
-
-int zone_source_open(const char *folder, const char *name)
-{
-    int file = open_file(folder, name);
-    const char *other;
-    for (size_t i = 0; file == -ENOENT && (other = zone_link_other(name, i)); i++)
-        file = open_file(folder, other);
-    return file;
-}
-
-int zone_source_read(int file, struct buffer *out)
-{
-    int error = file_read(file, LIMIT_ZONE_FILE_SIZE_MAX, out);
+    if (file < 0)
+        return -errno;
+    bool is_regular = fstat(file, &status) == 0 && S_ISREG(status.st_mode);
+    int error = is_regular ? file_read(file, LIMIT_ZONE_FILE_SIZE_MAX, out) : -EISDIR;
+    close(file);
     if (out->size > LIMIT_ZONE_FILE_SIZE_MAX)
         error = -EFBIG;
     if (error)
@@ -40,13 +35,42 @@ int zone_source_read(int file, struct buffer *out)
     return error;
 }
 
+static int read_named(const char *folder, const char *name, struct buffer *out)
+{
+    char path[PATH_MAX];
+    int length = snprintf(path, sizeof path, "%s/%s", folder, name);
+    return length < 0 || (size_t)length >= sizeof path ? -ENAMETOOLONG : zone_source_read(path, out);
+}
+
+int zone_source_load(const char *folder, const char *name, struct buffer *out)
+{
+    const char *alias, *rule = definition_zone_rule(name);
+    if (rule)
+        return zone_add_rule_file(rule, out) ? 0 : -EINVAL;
+    if (!zone_source_is_name(name))
+        return -EINVAL;
+    int error = read_named(folder, name, out);
+    for (size_t i = 0; error == -ENOENT && (alias = zone_link_other(name, i)); i++)
+        error = read_named(folder, alias, out);
+    if (!error || !zone_link_is_utc(name))
+        return error;
+    buffer_add(out, zone_utc_file().data, zone_utc_file().size);
+    return 0;
+}
+
+int zone_source_read_link(const char *path, char *out, size_t size)
+{
+    char target[PATH_MAX] = "";
+    if (readlink(path, target, sizeof target - 1) < 0)
+        return -errno;
+    const char *start = strstr(target, "zoneinfo/");
+    int length = start ? snprintf(out, size, "%s", start + strlen("zoneinfo/")) : 0;
+    return length > 0 && (size_t)length < size ? 0 : -EINVAL;
+}
+
 const char *zone_source_load_rule(const char *path, struct buffer *text)
 {
-    int file = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
-    if (file >= 0) {
-        (void)zone_source_read(file, text);
-        close(file);
-    }
+    (void)zone_source_read(path, text);
     buffer_add_u8(text, 0);
     char *line = (char *)text->data;
     line[strcspn(line, "\n")] = '\0';

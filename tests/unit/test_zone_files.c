@@ -7,10 +7,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
+#include "node/io/zone_source.h"
 #include "tests/unit/support_dir.h"
 
 struct world {
@@ -119,9 +121,9 @@ static void names_cannot_leave_the_folder(void **state)
                                        "Etc/GMT+5", "Etc/GMT-5",     "local"};
     (void)state;
     for (size_t i = 0; i < COUNT_OF(bad); i++)
-        assert_false(zone_files_is_name(bad[i]));
+        assert_false(zone_source_is_name(bad[i]));
     for (size_t i = 0; i < COUNT_OF(good); i++)
-        assert_true(zone_files_is_name(good[i]));
+        assert_true(zone_source_is_name(good[i]));
 }
 
 static void utc_needs_no_file_and_local_is_the_machines(void **state)

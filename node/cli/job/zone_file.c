@@ -15,34 +15,12 @@
 #include "proto/limits.h"
 #include "proto/typo.h"
 
-#define ZONE_DIRECTORY "/usr/share/zoneinfo"
-#define LOCAL_FILE     "/etc/localtime"
-
-// A relative path that cannot lead out of the zone directory.
-static bool is_zone_name(const char *name)
-{
-    size_t size = strlen(name);
-    if (size == 0 || size >= ZONE_FILE_NAME_ROOM || name[0] == '/' || strstr(name, ".."))
-        return false;
-    return strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/_+-.") == size;
-}
-
-static int read_all(const char *name, struct buffer *out)
-{
-    int file = zone_source_open(ZONE_DIRECTORY, name);
-    if (file < 0)
-        return file;
-    int error = zone_source_read(file, out);
-    close(file);
-    return error;
-}
-
 // By its whole name or by its city, from the table that comes with the zones.
 static struct typo_hint guess(const char *name)
 {
     struct typo whole = {.typed = name}, city = {.typed = name};
     char line[512], zone[TYPO_WORD_SIZE_MAX + 1];
-    FILE *table = fopen(ZONE_DIRECTORY "/zone.tab", "re");
+    FILE *table = fopen(ZONE_SOURCE_FOLDER "/zone.tab", "re");
     while (table && fgets(line, sizeof line, table)) {
         if (line[0] == '#' || sscanf(line, "%*s %*s %40s", zone) != 1 || !strchr(zone, '/'))
             continue;
@@ -53,15 +31,20 @@ static struct typo_hint guess(const char *name)
     }
     if (table)
         fclose(table);
-    return typo_hint(&whole, "see " ZONE_DIRECTORY " or write UTC");
+    return typo_hint(&whole, "see " ZONE_SOURCE_FOLDER " or write UTC");
 }
 
 static bool refuse(const char *name, int error, int outcome, char ret_why[ZONE_FILE_WHY_ROOM])
 {
-    if (error != -ENOENT && error != -ENOTDIR && error != -EISDIR)
-        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "%s/%s: %s", ZONE_DIRECTORY, name,
+    if (definition_zone_rule(name))
+        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "not a rule of POSIX like TZ=CET-1CEST,M3.5.0,M10.5.0/3");
+    else if (error == -EINVAL)
+        snprintf(ret_why, ZONE_FILE_WHY_ROOM,
+                 "not the name of a time zone; write one like Europe/Berlin or UTC");
+    else if (error != -ENOENT && error != -ENOTDIR && error != -EISDIR)
+        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "%s/%s: %s", ZONE_SOURCE_FOLDER, name,
                  error ? strerror(-error) : zone_outcome_text(outcome));
-    else if (access(ZONE_DIRECTORY "/Europe/Berlin", F_OK) == 0)
+    else if (access(ZONE_SOURCE_FOLDER "/Europe/Berlin", F_OK) == 0)
         snprintf(ret_why, ZONE_FILE_WHY_ROOM, "unknown time zone here; %s", guess(name).text);
     else
         snprintf(ret_why, ZONE_FILE_WHY_ROOM,
@@ -93,21 +76,6 @@ static struct zone_file keep(const char *name, const struct zone *zone)
     return known->file;
 }
 
-static bool open_rule(const char *name, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
-{
-    struct buffer bytes = {0};
-    struct zone *zone = NULL;
-    bool is_open = strlen(name) < ZONE_FILE_NAME_ROOM &&
-                   zone_add_rule_file(definition_zone_rule(name), &bytes) &&
-                   zone_decode(buffer_view(&bytes), &zone) == 0;
-    buffer_deinit(&bytes);
-    if (is_open)
-        *ret_zone = keep(name, zone);
-    else
-        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "not a rule of POSIX like TZ=CET-1CEST,M3.5.0,M10.5.0/3");
-    return is_open;
-}
-
 bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
 {
     struct buffer bytes = {0};
@@ -117,50 +85,27 @@ bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[Z
         *ret_zone = known ? known->file : (struct zone_file){"UTC", zone_utc()};
         return true;
     }
-    if (definition_zone_rule(name))
-        return open_rule(name, ret_zone, ret_why);
-    if (!is_zone_name(name)) {
-        snprintf(ret_why, ZONE_FILE_WHY_ROOM,
-                 "not the name of a time zone; write one like Europe/Berlin or UTC");
-        return false;
-    }
-    int error = read_all(name, &bytes);
-    int outcome = error ? 0 : zone_decode(buffer_view(&bytes), &zone);
+    int error =
+        strlen(name) < ZONE_FILE_NAME_ROOM ? zone_source_load(ZONE_SOURCE_FOLDER, name, &bytes) : -EINVAL;
+    bool is_builtin = zone_link_is_utc(name) && bytes_equal(buffer_view(&bytes), zone_utc_file());
+    int outcome = error || is_builtin ? 0 : zone_decode(buffer_view(&bytes), &zone);
     buffer_deinit(&bytes);
-    if (error == -ENOENT && zone_link_is_utc(name))
-        *ret_zone = (struct zone_file){"UTC", zone_utc()};
-    else if (error || outcome)
+    if (error || outcome)
         return refuse(name, error, outcome, ret_why);
-    else
-        *ret_zone = keep(name, zone);
+    *ret_zone = is_builtin ? (struct zone_file){"UTC", zone_utc()} : keep(name, zone);
     return true;
 }
 
 // ---- this machine's ----
 
-// What stands behind the zone directory in the path of a link.
-static bool linked_name(char out[ZONE_FILE_NAME_ROOM])
-{
-    char path[256];
-    ssize_t size = readlink(LOCAL_FILE, path, sizeof path - 1);
-    if (size < 0)
-        return false;
-    path[size] = '\0';
-    const char *start = strstr(path, "zoneinfo/");
-    if (!start)
-        return false;
-    int length = snprintf(out, ZONE_FILE_NAME_ROOM, "%s", start + strlen("zoneinfo/"));
-    return length > 0 && length < ZONE_FILE_NAME_ROOM;
-}
-
 static bool is_original(const char *name, struct bytes copy)
 {
-    char path[sizeof ZONE_DIRECTORY + ZONE_FILE_NAME_ROOM];
+    char path[sizeof ZONE_SOURCE_FOLDER + ZONE_FILE_NAME_ROOM];
     struct buffer bytes = {0};
     struct stat status;
-    snprintf(path, sizeof path, ZONE_DIRECTORY "/%.63s", name);
-    bool is = is_zone_name(name) && stat(path, &status) == 0 && (size_t)status.st_size == copy.size &&
-              read_all(name, &bytes) == 0 && bytes_equal(buffer_view(&bytes), copy);
+    snprintf(path, sizeof path, ZONE_SOURCE_FOLDER "/%.63s", name);
+    bool is = zone_source_is_name(name) && stat(path, &status) == 0 && (size_t)status.st_size == copy.size &&
+              zone_source_read(path, &bytes) == 0 && bytes_equal(buffer_view(&bytes), copy);
     buffer_deinit(&bytes);
     return is;
 }
@@ -193,11 +138,11 @@ static bool open_copy(struct bytes copy, struct zone_file *ret_zone, char ret_wh
     char name[ZONE_FILE_NAME_ROOM] = "UTC";
     struct zone *zone = NULL;
     if (is_always_utc(copy) || find_original("/etc/timezone", copy, name) ||
-        find_original(ZONE_DIRECTORY "/zone.tab", copy, name))
+        find_original(ZONE_SOURCE_FOLDER "/zone.tab", copy, name))
         return zone_file_open(name, ret_zone, ret_why);
     int outcome = zone_decode(copy, &zone);
     if (outcome)
-        snprintf(ret_why, ZONE_FILE_WHY_ROOM, LOCAL_FILE ": %s", zone_outcome_text(outcome));
+        snprintf(ret_why, ZONE_FILE_WHY_ROOM, ZONE_SOURCE_LOCAL_FILE ": %s", zone_outcome_text(outcome));
     else
         *ret_zone = keep("local", zone);
     return !outcome;
@@ -211,8 +156,8 @@ static bool open_chosen(const char *text, struct zone_file *ret_zone, char ret_w
     snprintf(rule, sizeof rule, DEFINITION_ZONE_RULE "%s", text);
     if (zone_file_open(is_utc ? "UTC" : text, ret_zone, ret_why) || zone_file_open(rule, ret_zone, ret_why))
         return true;
-    snprintf(ret_why, ZONE_FILE_WHY_ROOM, "the time zone of this machine, %.60s, is none of " ZONE_DIRECTORY,
-             text);
+    snprintf(ret_why, ZONE_FILE_WHY_ROOM,
+             "the time zone of this machine, %.60s, is none of " ZONE_SOURCE_FOLDER, text);
     return false;
 }
 
@@ -221,14 +166,15 @@ bool zone_file_find_own(const char *variable, struct zone_file *ret_zone, char r
     char name[ZONE_FILE_NAME_ROOM];
     struct buffer bytes = {0};
     variable = variable ? variable + (*variable == ':') : "";
-    if (*variable && strcmp(variable, LOCAL_FILE) != 0)
+    if (*variable && strcmp(variable, ZONE_SOURCE_LOCAL_FILE) != 0)
         return open_chosen(variable, ret_zone, ret_why);
     if (find("local"))
         return zone_file_open("local", ret_zone, ret_why);
-    if (linked_name(name) && open_chosen(name, ret_zone, ret_why))
+    if (zone_source_read_link(ZONE_SOURCE_LOCAL_FILE, name, sizeof name) == 0 &&
+        open_chosen(name, ret_zone, ret_why))
         return true;
     bool is_open;
-    if (file_load(LOCAL_FILE, LIMIT_ZONE_FILE_SIZE_MAX, &bytes) == 0 && bytes.size) {
+    if (file_load(ZONE_SOURCE_LOCAL_FILE, LIMIT_ZONE_FILE_SIZE_MAX, &bytes) == 0 && bytes.size) {
         is_open = open_copy(buffer_view(&bytes), ret_zone, ret_why);
     } else {
         is_open = open_chosen(zone_source_load_rule(ZONE_SOURCE_RULE_FILE, &bytes), ret_zone, ret_why);

@@ -14,7 +14,7 @@
 void zone_files_init(struct zone_files *files)
 {
     *files = (struct zone_files){
-        .folder = "/usr/share/zoneinfo", .local = "/etc/localtime", .local_rule = ZONE_SOURCE_RULE_FILE};
+        .folder = ZONE_SOURCE_FOLDER, .local = ZONE_SOURCE_LOCAL_FILE, .local_rule = ZONE_SOURCE_RULE_FILE};
 }
 
 void zone_files_deinit(struct zone_files *files)
@@ -28,35 +28,12 @@ void zone_files_deinit(struct zone_files *files)
     *files = (struct zone_files){0};
 }
 
-static bool is_letter(char c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-           c == '-' || c == '+';
-}
-
-// Parts of letters divided by single slashes; no dot, so neither "." nor "..".
-bool zone_files_is_name(const char *name)
-{
-    bool in_part = false;
-    for (; *name; name++) {
-        if (*name == '/' ? !in_part : !is_letter(*name))
-            return false;
-        in_part = *name != '/';
-    }
-    return in_part;
-}
-
-// The link of a machine whose data is not installed may still name a zone.
+// Without zone data the link dangles, but may still name a zone.
 static bool local_is_utc(const char *local)
 {
-    static const char folder[] = "zoneinfo/";
-    char target[PATH_MAX];
-    ssize_t size = readlink(local, target, sizeof target - 1);
-    if (size < 0)
-        return errno == ENOENT;
-    target[size] = 0;
-    const char *name = strstr(target, folder);
-    return name && zone_link_is_utc(name + sizeof folder - 1);
+    char name[FRAME_NAME_ROOM];
+    int error = zone_source_read_link(local, name, sizeof name);
+    return error ? error == -ENOENT : zone_link_is_utc(name);
 }
 
 static void add_local(const struct zone_files *files, struct buffer *out)
@@ -70,60 +47,34 @@ static void add_local(const struct zone_files *files, struct buffer *out)
     buffer_deinit(&text);
 }
 
-// The item's file; -1 with what stands for it, or nothing, in `out`.
-static int open_item(const struct zone_files *files, const char *name, struct buffer *out)
+// The version is in the first line of a large file.
+static void read_version(const char *folder, struct buffer *out)
 {
-    bool is_local = strcmp(name, "local") == 0;
-    if (strcmp(name, FRAME_ZONE_VERSION) == 0)
-        return zone_source_open(files->folder, "tzdata.zi");
-    if (definition_zone_rule(name)) {
-        (void)zone_add_rule_file(definition_zone_rule(name), out);
-        return -1;
-    }
-    int fd = is_local ? open(files->local, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK)
-                      : zone_source_open(files->folder, name);
-    if (fd < 0 && is_local)
-        add_local(files, out);
-    else if (fd < 0 && zone_link_is_utc(name))
-        buffer_add(out, zone_utc_file().data, zone_utc_file().size);
-    return fd;
-}
-
-static bool is_same_file(const struct stat *a, const struct stat *b)
-{
-    return a->st_dev == b->st_dev && a->st_ino == b->st_ino && a->st_size == b->st_size &&
-           a->st_mtim.tv_sec == b->st_mtim.tv_sec && a->st_mtim.tv_nsec == b->st_mtim.tv_nsec;
-}
-
-// All of it is large, and its first line is what is wanted.
-static void read_version(int fd, struct buffer *out)
-{
-    uint8_t line[64];
+    char path[PATH_MAX], line[64];
+    snprintf(path, sizeof path, "%s/tzdata.zi", folder);
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+    if (fd < 0)
+        return;
     ssize_t size = read(fd, line, sizeof line);
-    if (size > 0)
-        buffer_add(out, line, (size_t)size);
+    buffer_add(out, line, size > 0 ? (size_t)size : 0);
+    close(fd);
+}
+
+static void load(const struct zone_files *files, const char *name, struct buffer *out)
+{
+    if (strcmp(name, FRAME_ZONE_VERSION) == 0)
+        read_version(files->folder, out);
+    else if (strcmp(name, "local") != 0)
+        (void)zone_source_load(files->folder, name, out);
+    else if (zone_source_read(files->local, out) != 0 && access(files->local, R_OK) != 0)
+        add_local(files, out);
 }
 
 // Looks at the file; true when its bytes are others than before. What cannot be read has no bytes.
 static bool refresh(const struct zone_files *files, struct zone_file *item)
 {
-    struct stat status = {0};
     struct buffer bytes = {0};
-    int fd = open_item(files, item->name, &bytes);
-    if (fd >= 0 && (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode)))
-        status = (struct stat){0};
-    if (fd >= 0 && is_same_file(&status, &item->status)) {
-        close(fd);
-        return false;
-    }
-    if (fd >= 0) {
-        if (S_ISREG(status.st_mode) && strcmp(item->name, FRAME_ZONE_VERSION) == 0)
-            read_version(fd, &bytes);
-        else if (S_ISREG(status.st_mode))
-            (void)zone_source_read(fd, &bytes);
-        close(fd);
-    }
-    item->status = status;
+    load(files, item->name, &bytes);
     bool changed = !bytes_equal(buffer_view(&bytes), buffer_view(&item->bytes));
     buffer_deinit(&item->bytes);
     item->bytes = bytes;
@@ -141,7 +92,7 @@ struct zone_file *zone_files_get(struct zone_files *files, const char *name)
     for (size_t i = 0; i < files->count; i++)
         if (strcmp(files->items[i]->name, name) == 0)
             return files->items[i];
-    if (!(zone_files_is_name(name) || definition_zone_rule(name)) || strlen(name) >= FRAME_NAME_ROOM ||
+    if (!(zone_source_is_name(name) || definition_zone_rule(name)) || strlen(name) >= FRAME_NAME_ROOM ||
         files->count >= ZONE_FILES_COUNT_MAX)
         return NULL;
     GROW(files->items, files->count + 1, files->capacity);

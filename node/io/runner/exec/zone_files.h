@@ -8,8 +8,6 @@
 #ifndef NODE_IO_RUNNER_EXEC_ZONE_FILES_H
 #define NODE_IO_RUNNER_EXEC_ZONE_FILES_H
 
-#include <sys/stat.h>
-
 #include "node/core/calendar/zone.h"
 #include "proto/frame.h"
 
@@ -22,8 +20,7 @@ struct zone_file {
     char name[FRAME_NAME_ROOM];
     struct buffer bytes; // owned; empty: there is none
     struct zone *zone;   // owned; NULL: there is none, or it cannot be read
-    struct stat status;
-    bool is_wanted; // by the network process: send it again when it changes
+    bool is_wanted;      // by the network process: send it again when it changes
     bool has_changed;
 };
 
@@ -39,7 +36,6 @@ struct zone_files {
 void zone_files_init(struct zone_files *files);
 void zone_files_deinit(struct zone_files *files); // safe on a zeroed one
 
-bool zone_files_is_name(const char *name);
 // Reads it the first time. NULL: not a name, or ZONE_FILES_COUNT_MAX are known. A file that does not
 // exist is an item with no bytes. Valid until zone_files_deinit.
 struct zone_file *zone_files_get(struct zone_files *files, const char *name);
