@@ -41,14 +41,22 @@ struct command {
     const char *details; // lines of at most 80 columns for `katydid help NAME`; NULL: none
 };
 
+struct command_table {
+    const struct command_group *const *groups; // command_group.h; in the order of `katydid help`
+    size_t group_count;
+};
+
+// All commands of this program. Commands reach it through their struct command_line.
+extern const struct command_table command_table;
+
 // Runs the command in argv. Returns the exit status of the process.
 int command_main(int argc, char **argv);
 
-size_t command_count(void);
-const struct command *command_get(size_t index);
-const struct command *command_find(const char *name);
+size_t command_count(const struct command_table *table);
+const struct command *command_get(const struct command_table *table, size_t index);
+const struct command *command_find(const struct command_table *table, const char *name);
 // What stands in `katydid help` above this command and those that follow; NULL: nothing.
-const char *command_find_heading(const struct command *command);
+const char *command_find_heading(const struct command_table *table, const struct command *command);
 
 // Has nothing but options: those that every command takes, before or after its name.
 extern const struct command command_global;

@@ -30,15 +30,15 @@ static void add_options(struct options *options, const struct command *command)
     }
 }
 
-int command_line_refuse_command(const char *name)
+int command_line_refuse_command(const struct command_table *table, const char *name)
 {
     const char *names[OPTION_COUNT_MAX];
-    for (size_t i = 0; i < command_count(); i++)
-        names[i] = command_get(i)->name;
+    for (size_t i = 0; i < command_count(table); i++)
+        names[i] = command_get(table, i)->name;
     if (strcmp(name, "stop") == 0)
         return print_usage(
             "unknown command `stop`; `pause` holds a job, `cancel` ends a run, `service remove` the agent");
-    const char *near = nearest_find(name, names, command_count());
+    const char *near = nearest_find(name, names, command_count(table));
     if (near)
         return print_usage("unknown command `%s`; did you mean `%s`?", name, near);
     return print_usage("unknown command `%s`; `katydid help` lists them", name);
@@ -170,12 +170,13 @@ static int check_count(const struct command_line *line)
     return 0;
 }
 
-int command_line_parse(int argc, char **argv, struct command_line *ret_line)
+int command_line_parse(const struct command_table *table, int argc, char **argv,
+                       struct command_line *ret_line)
 {
     struct words words = {.items = (const char *const *)argv, .count = (size_t)argc, .at = 1};
-    *ret_line = (struct command_line){0};
+    *ret_line = (struct command_line){.table = table};
     if (argc == 2 && strcmp(argv[1], "--version") == 0) { // as every program has it
-        ret_line->command = command_find("version");
+        ret_line->command = command_find(table, "version");
         return 0;
     }
     if (parse_words(&words, ret_line))
@@ -186,9 +187,9 @@ int command_line_parse(int argc, char **argv, struct command_line *ret_line)
         return print_usage("no command given; `katydid help` lists them");
     }
     const char *name = words.items[words.at++];
-    ret_line->command = command_find(name);
+    ret_line->command = command_find(table, name);
     if (!ret_line->command)
-        return command_line_refuse_command(name);
+        return command_line_refuse_command(table, name);
     if (parse_command(&words, ret_line))
         return COMMAND_USAGE;
     return ret_line->wants_help ? 0 : check_count(ret_line);

@@ -15,6 +15,7 @@ struct command_value {
 };
 
 struct command_line {
+    const struct command_table *table; // borrowed; what the line was parsed against
     const struct command *command;
     struct command_value *values; // owned, in the order given
     size_t value_count;
@@ -28,7 +29,8 @@ struct command_line {
 
 // 0, or COMMAND_USAGE after one line on stderr that says what is wrong. ret_line is ready for
 // command_line_deinit in both cases.
-int command_line_parse(int argc, char **argv, struct command_line *ret_line);
+int command_line_parse(const struct command_table *table, int argc, char **argv,
+                       struct command_line *ret_line);
 void command_line_deinit(struct command_line *line);
 
 // The option's last value, "" for a switch that is set, NULL when it is not given.
@@ -43,6 +45,6 @@ const char *command_line_argument(const struct command_line *line, size_t index)
 bool command_line_parse_count(const char *text, uint32_t most, uint32_t *ret_count);
 
 // Says that there is no such command, and which may be meant; returns COMMAND_USAGE.
-int command_line_refuse_command(const char *name);
+int command_line_refuse_command(const struct command_table *table, const char *name);
 
 #endif

@@ -48,6 +48,7 @@ static const struct shell {
 };
 
 struct completion {
+    const struct command_table *table;
     const struct shell *shell;
     const struct command *command;       // NULL: not named yet
     const struct command_option *option; // whose value comes next
@@ -99,7 +100,7 @@ static bool read_words(struct completion *completion, const char *const *words, 
             read_option(completion, words[i]);
         else if (completion->command)
             completion->argument_count++;
-        else if (!(completion->command = command_find(words[i])))
+        else if (!(completion->command = command_find(completion->table, words[i])))
             return false;
     }
     return true;
@@ -120,8 +121,8 @@ static void offer(const struct completion *completion, const char *word, const c
 
 static void offer_commands(const struct completion *completion)
 {
-    for (size_t i = 0; i < command_count(); i++)
-        offer(completion, command_get(i)->name, command_get(i)->help);
+    for (size_t i = 0; i < command_count(completion->table); i++)
+        offer(completion, command_get(completion->table, i)->name, command_get(completion->table, i)->help);
 }
 
 static void offer_options(const struct completion *completion, const struct command *command)
@@ -203,7 +204,8 @@ static void offer_next(struct completion *completion)
 int commands_completion(const struct command_line *line)
 {
     const char *name = command_line_argument(line, 0);
-    struct completion completion = {.word = line->rest_count ? line->rest[line->rest_count - 1] : NULL};
+    struct completion completion = {.table = line->table,
+                                    .word = line->rest_count ? line->rest[line->rest_count - 1] : NULL};
     for (size_t i = 0; i < COUNT_OF(SHELLS); i++) {
         if (strcmp(name, SHELLS[i].name) == 0)
             completion.shell = &SHELLS[i];

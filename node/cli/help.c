@@ -51,14 +51,14 @@ static void print_options(const char *heading, const struct command *command)
         print_option(&command->options[i]);
 }
 
-static void print_all(void)
+static void print_all(const struct command_table *table)
 {
     printf("katydid keeps one schedule on many machines, with nobody in charge.\n\n"
            "usage: katydid [--dir DIR] [--json] COMMAND ...\n");
-    for (size_t i = 0; i < command_count(); i++) {
-        const struct command *command = command_get(i);
-        if (command_find_heading(command))
-            print_heading(command_find_heading(command));
+    for (size_t i = 0; i < command_count(table); i++) {
+        const struct command *command = command_get(table, i);
+        if (command_find_heading(table, command))
+            print_heading(command_find_heading(table, command));
         print_text(command->help, (size_t)printf("  %-11s ", command->name));
     }
     print_options("Everywhere", &command_global);
@@ -104,13 +104,15 @@ static void print_command(const struct command *command)
 int commands_help(const struct command_line *line)
 {
     const char *name = line->wants_help ? NULL : command_line_argument(line, 0);
-    const struct command *command = line->wants_help ? line->command : name ? command_find(name) : NULL;
+    const struct command *command = line->wants_help ? line->command
+                                    : name           ? command_find(line->table, name)
+                                                     : NULL;
     if (name && !command)
-        return command_line_refuse_command(name);
+        return command_line_refuse_command(line->table, name);
     if (command)
         print_command(command);
     else
-        print_all();
+        print_all(line->table);
     return COMMAND_DONE;
 }
 

@@ -38,7 +38,7 @@ int liar_put(int argc, char **argv)
     char *words[] = {program, option, argv[0], command, NULL};
     struct command_line line;
     struct client client = {.socket = -1};
-    int status = command_line_parse(4, words, &line);
+    int status = command_line_parse(&command_table, 4, words, &line);
     if (status == COMMAND_DONE)
         status = client_open(&line, &client);
     for (int i = 1; i < argc && status != COMMAND_NO_AGENT; i++) {

@@ -34,7 +34,7 @@ static void parse(struct parsed *parsed, const char *text)
     for (char *word = strtok_r(parsed->text, " ", &rest); word; word = strtok_r(NULL, " ", &rest))
         parsed->words[parsed->count++] = word;
     parsed->words[parsed->count] = NULL;
-    parsed->status = command_line_parse(parsed->count, parsed->words, &parsed->line);
+    parsed->status = command_line_parse(&command_table, parsed->count, parsed->words, &parsed->line);
 }
 
 static int status_of(const char *text)
@@ -135,10 +135,10 @@ static void near_words_are_found(void **state)
 static void the_table_is_fit_for_completion_scripts(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < command_count(); i++) {
-        const struct command *command = command_get(i);
+    for (size_t i = 0; i < command_count(&command_table); i++) {
+        const struct command *command = command_get(&command_table, i);
         assert_non_null(command->run);
-        assert_ptr_equal(command_find(command->name), command);
+        assert_ptr_equal(command_find(&command_table, command->name), command);
         assert_null(strpbrk(command->help, "\t\n\\"));
         for (size_t k = 0; k < command->option_count; k++) {
             const struct command_option *option = &command->options[k];

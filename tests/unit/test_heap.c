@@ -30,7 +30,7 @@ static bool model_first(const struct model *model, struct heap_entry *ret)
     bool found = false;
     for (uint32_t i = 0; i < INDEX_COUNT; i++)
         if (model->present[i] && (!found || model->due_ms[i] < ret->due_ms)) {
-            *ret = (struct heap_entry){model->due_ms[i], i};
+            *ret = (struct heap_entry){model->due_ms[i], i, 0};
             found = true;
         }
     return found;

@@ -101,11 +101,11 @@ static int make_wish(const struct command_line *line, struct restart *restart)
     return COMMAND_DONE;
 }
 
-static int check_options(const struct restart *restart)
+static int check_options(const struct command_table *table, const struct restart *restart)
 {
     struct command_line line;
-    int status =
-        command_line_parse((int)restart->agent_line_count, (char **)(uintptr_t)restart->agent_line, &line);
+    int status = command_line_parse(table, (int)restart->agent_line_count,
+                                    (char **)(uintptr_t)restart->agent_line, &line);
     if (status == COMMAND_DONE)
         status = line.wants_help ? print_usage("`katydid help agent` lists its options")
                                  : agent_check_options(&line);
@@ -186,7 +186,7 @@ int commands_restart(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = make_wish(line, &restart);
     if (status == COMMAND_DONE)
-        status = check_options(&restart);
+        status = check_options(line->table, &restart);
     if (status == COMMAND_DONE)
         status = take_place(&restart);
     if (status == COMMAND_DONE)

@@ -1,0 +1,40 @@
+// command_main.c - the entry point: runs a command, or one of the agent's child processes.
+#include <sodium.h>
+#include <string.h>
+
+#include "node/cli/command_group.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/print.h"
+#include "node/io/daemon.h"
+#include "node/io/runner/sandbox/child.h"
+#include "node/io/watch/watch.h"
+
+static const struct command_group *const GROUPS[] = {&command_fleet, &command_jobs, &command_history,
+                                                     &command_program};
+const struct command_table command_table = {GROUPS, COUNT_OF(GROUPS)};
+
+// A full disk or a closed pipe behind stdout must not look like success.
+static int flush_output(int status)
+{
+    if (fflush(stdout) == 0 && !ferror(stdout))
+        return status;
+    return status ? status : print_failure("the output could not be written: is the disk full?");
+}
+
+int command_main(int argc, char **argv)
+{
+    struct command_line line;
+    if (argc > 1 && strcmp(argv[1], CHILD_ARGUMENT) == 0)
+        return daemon_main(argc, argv);
+    if (argc == 2 + WATCH_ARGUMENT_COUNT && strcmp(argv[1], WATCH_ARGUMENT) == 0)
+        return watch_main((const char *const *)&argv[2]);
+    if (sodium_init() < 0)
+        return print_failure("the cryptographic library does not start: is there a source of entropy?");
+    int status = command_line_parse(&command_table, argc, argv, &line);
+    if (status == 0 && line.wants_help)
+        status = commands_help(&line);
+    else if (status == 0)
+        status = line.command->run(&line);
+    command_line_deinit(&line);
+    return flush_output(status);
+}
