@@ -11,6 +11,7 @@
 import concurrent.futures
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -103,6 +104,15 @@ class Node:
         """The same with --json; returns the document."""
         answer = self.run("--json", *arguments, status=status, **options)
         return json.loads(answer.stdout) if answer.stdout.strip() else None
+
+    def renames(self, *arguments):
+        """Runs a command under strace. Maps the target of each rename to whether it is durable: the file was synced
+        before the rename and its directory after it."""
+        traced = ["strace", "-y", "-e", "trace=/^(fsync|rename.*)$", BINARY, "--dir", self.directory, *arguments]
+        trace = subprocess.run([*self.prefix, *traced], capture_output=True, text=True, timeout=120 * PATIENCE, check=True,
+                               env={**self.fleet.environment, "LSAN_OPTIONS": "detect_leaks=0"}).stderr  # it needs ptrace
+        return {call[2]: f"<{call[1]}>)" in trace[:call.start()] and f"<{os.path.dirname(call[2])}>)" in trace[call.end():]
+                for call in re.finditer(r'^rename.*?"(.*?)".*"(.*?)".* = 0$', trace, re.M)}
 
     def init(self, *options):
         return self.run("init", "--name", self.name, *options)

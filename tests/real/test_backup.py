@@ -98,6 +98,9 @@ class Backup(story.Story):
         fleet.wait_until(lambda: len(pi.ended("mend")) >= 2, 60, "the new nas does what the former did")
         self.assertEqual((len(pi.ended("mend")), self.new.runs("mend", "--duplicates")), (2, []))
 
+    def test_backup_syncs_file_and_directory(self):
+        self.assertIs(self.nas.renames("backup", self.file)[self.file], True)
+
     def test_what_cannot_be_brought_back_is_refused_and_leaves_nothing(self):
         def refusal(path, *options):
             said = self.new.run("init", "--from", path, *options, status=fleet.FAILED).stderr

@@ -53,6 +53,11 @@ class Service(story.Story):
         self.assertEqual(said.count("\n"), 1, said)
         return said
 
+    def test_install_syncs_files_and_directories(self):
+        self.node.init()
+        durable = self.node.renames("service", "install", "systemd")
+        self.assertEqual((durable["/usr/local/bin/katydid"], durable[UNIT]), (True, True))
+
     def test_install_makes_user_program_and_unit_and_remove_takes_the_unit_back(self):
         self.node.init()
         self.assertIn("made the system user katydid", self.node.run("service", "install", "systemd").stdout)
