@@ -1,9 +1,10 @@
-# check_rooms.py - which folder of a layer may know which, and that the rooms of the core do not run in circles.
+# check_rooms.py - the modules under node/ depend on each other in one direction, and call cycles stay small.
 #
 #   check_rooms.py BUILD_DIR
 #
-# Includes show whom a folder knows. nm shows who calls whom in the built core: files that call each other in a
-# circle can be understood only together, so such circles stay small and within one folder.
+# The order is checked twice: on #include lines, and on the symbols that nm finds in the object files. Files that
+# call each other in a cycle can only be understood together, so a cycle must be small and stay within one folder.
+import glob
 import os
 import re
 import subprocess
@@ -11,87 +12,105 @@ import sys
 
 import tree
 
-# Each folder may know itself, those before it, and the files that lie beside them.
-ORDER = {
-    "node/core/": ("calendar queue ledger self membership transport job group replication client cause run "
-                   "schedule trigger ownership intake api inbox").split(),
-    "node/cli/": "output job agent notify doctor commands".split(),
-    "node/io/runner/": "disk sandbox trust exec authorize".split(),
-}
-ALL_KNOWING = {"node/core/core.h", "node/core/state.h"} # for the last folder alone
-CIRCLE_MAX = 6
+
+def modules(prefix, names):
+    """One module for each blank-separated word of `names`; "+" joins the parts of one module."""
+    return [[os.path.normpath(os.path.join(prefix, part)) for part in word.split("+")] for word in names.split()]
+
+
+# All modules, lowest first. A module may use itself and those before it. A part of a module is a folder (without
+# its subfolders) or a file name without suffix; the file name takes precedence.
+ORDER = [
+    *modules("node/core", "event+effect calendar+calendar/text queue ledger self membership transport job group "
+                          "replication client cause run schedule trigger ownership intake api inbox+core+state"),
+    *modules("node/io", "capacity+clock+file+file_update+gap+memory+notice+socket+worker+zone_source+store/ballast"),
+    *modules("node/io/runner", "disk sandbox trust exec when ../watch+watches authorize bequest+succession ."),
+    *modules("node/io", "store feed+control_server http ."),
+    *modules("node/cli", "command+command_group+nearest output command_line job agent notify doctor commands+."),
+    ["node/main"],
+]
+RANKS = {part: rank for rank, parts in enumerate(ORDER) for part in parts}
+CYCLE_MAX = 6
 INCLUDE = re.compile(r'\s*#\s*include\s+"([^"]+)"', re.M)
 
 
-def place_of(path):
-    """(layer, number of the folder in it); None: it lies in no such folder."""
-    for layer, folders in ORDER.items():
-        folder = path[len(layer):].split("/")[0] if path.startswith(layer) else ""
-        if folder in folders:
-            return layer, folders.index(folder)
-    return None
+def rank_of(path):
+    """The position in ORDER of the file's module; None if it is not listed."""
+    return RANKS.get(os.path.splitext(path)[0], RANKS.get(os.path.dirname(path)))
 
 
-def knows_too_much(path, header):
-    place, other = place_of(path), place_of(header)
-    if not place:
-        return False
-    if header in ALL_KNOWING:
-        return place[1] < len(ORDER[place[0]]) - 1
-    return bool(other) and other[0] == place[0] and other[1] > place[1]
+def points_up(path, other):
+    rank, other_rank = rank_of(path), rank_of(other)
+    return None not in (rank, other_rank) and other_rank > rank
 
 
-def calls_in(library):
-    """{object file: those whose functions it calls}; files of one name in two folders count as one."""
-    lines = subprocess.run(["nm", library], check=True, capture_output=True, text=True).stdout.splitlines()
-    file, home, wanted = "", {}, {}
-    for line in lines:
-        words = line.split()
-        if line.endswith(":"):
-            file = line[:-1]
-        elif words[-2:-1] == ["U"]:
-            wanted.setdefault(file, set()).add(words[-1])
-        elif len(words) == 3 and words[1] in "TDBR":
-            home[words[2]] = file
-    return {file: {home[name] for name in names if name in home} - {file} for file, names in wanted.items()}
+def calls_in(build, sources):
+    """Maps each source file to the other source files whose functions or variables it uses."""
+    defined_in, used = {}, {source: set() for source in sources}
+    for source in sources:
+        objects = glob.glob(os.path.join(glob.escape(build), "CMakeFiles", "*.dir", source + ".o"))
+        if not objects:
+            sys.exit(f"{source}: no object file in {build}; build the program first")
+        symbols = subprocess.run(["nm", "-g", max(objects, key=os.path.getmtime)], check=True, capture_output=True, text=True)
+        for *_, kind, name in map(str.split, symbols.stdout.splitlines()):
+            if kind == "U":
+                used[source].add(name)
+            elif kind in "TDBR":
+                defined_in[name] = source
+    return {source: {defined_in[name] for name in names if name in defined_in} for source, names in used.items()}
 
 
-def reached_from(calls, start):
-    found, ahead = set(), [start]
-    while ahead:
-        for file in calls.get(ahead.pop(), ()):
+def reachable_from(calls, start):
+    found, pending = set(), [start]
+    while pending:
+        for file in calls.get(pending.pop(), ()):
             if file not in found:
                 found.add(file)
-                ahead.append(file)
+                pending.append(file)
     return found
 
 
-def circles_in(calls):
-    reached = {file: reached_from(calls, file) for file in calls}
-    circles = {frozenset(other for other in reached[file] if file in reached.get(other, ())) for file in calls}
-    return sorted((sorted(circle) for circle in circles if circle), key=len)
+def cycles_in(calls):
+    reachable = {file: reachable_from(calls, file) for file in calls}
+    cycles = {frozenset(other for other in reachable[file] if file in reachable.get(other, ())) for file in calls}
+    return sorted((sorted(cycle) for cycle in cycles if cycle), key=len)
+
+
+def call_breaches(calls):
+    for path, others in calls.items():
+        yield from (f"{path}: calls {other}, which is in a higher module" for other in sorted(others) if points_up(path, other))
+    for cycle in cycles_in(calls):
+        if len(cycle) > CYCLE_MAX:
+            yield f"{len(cycle)} files call each other in a cycle, at most {CYCLE_MAX}: {', '.join(cycle)}"
+        if len(set(map(os.path.dirname, cycle))) > 1:
+            yield f"a call cycle crosses folders: {', '.join(cycle)}"
+
+
+def include_breaches(path, text):
+    if rank_of(path) is None:
+        yield f"{path}: its folder is missing from ORDER in this check"
+    yield from (f"{path}: includes {header}, which is in a higher module"
+                for header in INCLUDE.findall(text) if points_up(path, header))
 
 
 def self_test():
-    assert knows_too_much("node/core/self/a.c", "node/core/job/jobs.h")
-    assert knows_too_much("node/core/api/a.c", "node/core/state.h")
-    assert not knows_too_much("node/core/job/a.c", "node/core/self/self.h")
-    assert not knows_too_much("node/core/core.c", "node/core/state.h")
-    assert circles_in({"a": {"b"}, "b": {"c"}, "c": {"b"}}) == [["b", "c"]]
+    assert points_up("node/core/self/a.c", "node/core/job/jobs.h")
+    assert points_up("node/core/api/a.c", "node/core/state.h")
+    assert points_up("node/io/runner/runner.c", "node/io/daemon.h")
+    assert not points_up("node/core/job/a.c", "node/core/self/self.h")
+    assert not points_up("node/core/core.c", "node/core/state.h")
+    assert list(include_breaches("node/cli/unlisted/a.c", ""))
+    assert cycles_in({"a": {"b"}, "b": {"c"}, "c": {"b"}}) == [["b", "c"]]
+    assert list(call_breaches({"x/a.c": {"y/a.c"}, "y/a.c": {"x/a.c"}}))
+    assert not list(call_breaches({"x/a.c": {"x/b.c"}, "x/b.c": {"y/a.c"}}))
+    assert list(call_breaches({f"x/{i}.c": {f"x/{(i + 1) % (CYCLE_MAX + 1)}.c"} for i in range(CYCLE_MAX + 1)}))
 
 
 def main(build):
     self_test()
-    paths = tree.files(".c", ".h")
-    breaches = [f"{path}: {header} lies above it" for path in paths
-                for header in INCLUDE.findall(tree.text_of(path)) if knows_too_much(path, header)]
-    folders = {os.path.basename(path) + ".o": os.path.dirname(path) for path in paths
-               if path.startswith("node/core/") and path.endswith(".c")}
-    for circle in circles_in(calls_in(os.path.join(build, "libcore.a"))):
-        if len(circle) > CIRCLE_MAX:
-            breaches.append(f"{len(circle)} files call each other in a circle: {', '.join(circle)}")
-        if len({folders[file] for file in circle}) > 1:
-            breaches.append(f"a circle of calls crosses folders: {', '.join(circle)}")
+    paths = [path for path in tree.files(".c", ".h") if path.startswith("node/")]
+    breaches = [breach for path in paths for breach in include_breaches(path, tree.text_of(path))]
+    breaches += call_breaches(calls_in(build, [path for path in paths if path.endswith(".c")]))
     tree.end("rooms", breaches, len(paths))
 
 

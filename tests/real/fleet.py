@@ -110,7 +110,7 @@ class Node:
         before the rename and its directory after it."""
         traced = ["strace", "-y", "-e", "trace=/^(fsync|rename.*)$", BINARY, "--dir", self.directory, *arguments]
         trace = subprocess.run([*self.prefix, *traced], capture_output=True, text=True, timeout=120 * PATIENCE, check=True,
-                               env={**self.fleet.environment, "LSAN_OPTIONS": "detect_leaks=0"}).stderr  # it needs ptrace
+                               env=self.fleet.environment).stderr
         return {call[2]: f"<{call[1]}>)" in trace[:call.start()] and f"<{os.path.dirname(call[2])}>)" in trace[call.end():]
                 for call in re.finditer(r'^rename.*?"(.*?)".*"(.*?)".* = 0$', trace, re.M)}
 
