@@ -71,16 +71,24 @@ static const char *read_milli(const char *text, uint64_t *ret_milli)
     return text + whole + (part ? part + 1 : 0);
 }
 
-// 0: it is none, or too much.
+uint64_t resources_parse_size(const char *text, uint64_t base, uint64_t max_bytes)
+{
+    uint64_t milli, factor = 1;
+    const char *rest = read_milli(text, &milli);
+    if (!rest || (rest[0] && (rest[1] || !strchr("KMGTkmgt", rest[0]))) || (!rest[0] && milli % 1000))
+        return 0;
+    for (const char *unit = UNITS; rest[0] && unit <= strchr(UNITS, rest[0] & ~0x20); unit++) // upper case
+        factor *= base;
+    return milli <= max_bytes * 1000 / factor ? milli * factor / 1000 : 0;
+}
+
+// Returns 0 if the text is invalid.
 static uint64_t read_amount(const struct resources_item *item, const char *text)
 {
     uint64_t milli;
+    if (is_memory(item))
+        return resources_parse_size(text, 1024, RESOURCES_MEMORY_BYTES_MAX);
     const char *rest = read_milli(text, &milli);
-    const char *unit = rest && rest[0] && !rest[1] && is_memory(item) ? strchr(UNITS, rest[0]) : NULL;
-    if (unit) {
-        int shift = 10 * (int)(unit - UNITS + 1);
-        return milli <= (RESOURCES_MEMORY_BYTES_MAX >> shift) * 1000 ? (milli << shift) / 1000 : 0;
-    }
     if (!rest || rest[0])
         return 0;
     return strcmp(item->name, RESOURCES_CPU) == 0 ? milli : milli % 1000 ? 0 : milli / 1000;

@@ -51,4 +51,9 @@ const char *resources_parse_pair(const char *text, struct resources_item *ret_it
 // The amount as it is read. `is_short`: memory may be rounded, as people want it in a table.
 void resources_print(const struct resources_item *item, bool is_short, char out[RESOURCES_TEXT_ROOM]);
 
+// Parses a size such as "4096", "64k" or "1.5G" (up to three decimals). K, M, G and T, in either case, are
+// powers of `base`. Returns bytes, rounded down; 0 if the text is invalid or the size exceeds `max_bytes`
+// (below 2^54).
+uint64_t resources_parse_size(const char *text, uint64_t base, uint64_t max_bytes);
+
 #endif

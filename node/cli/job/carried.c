@@ -163,16 +163,14 @@ const char *carried_find_variable(const struct carried_job *job, const char *nam
 
 bool carried_read_size(const char *text, uint64_t base, uint64_t *ret_bytes)
 {
-    static const char UNITS[] = "KMGT";
+    const uint64_t max_bytes = UINT64_C(1) << 44;
     char *end;
-    double bytes = strtod(text, &end);
-    const char *unit = *end ? strchr(UNITS, ascii_upper(*end)) : NULL;
-    for (const char *each = UNITS; unit && each <= unit; each++)
-        bytes *= (double)base;
-    if (!ascii_is_digit(*text) || end[unit != NULL] || bytes < 1 || bytes > (double)(UINT64_C(1) << 44))
-        return false;
-    *ret_bytes = (uint64_t)bytes;
-    return true;
+    double plain = ascii_is_digit(*text) ? strtod(text, &end) : 0; // Kubernetes allows "129e6"
+    bool is_plain = plain >= 1 && !*end && plain <= (double)max_bytes;
+    uint64_t bytes = is_plain ? (uint64_t)plain : resources_parse_size(text, base, max_bytes);
+    if (bytes)
+        *ret_bytes = bytes;
+    return bytes != 0;
 }
 
 // ---- whole jobs ----

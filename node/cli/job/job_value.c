@@ -105,19 +105,15 @@ bool job_value_duration(const struct job_value *reader, const struct job_file_no
 bool job_value_size(const struct job_value *reader, const struct job_file_node *node, uint64_t most,
                     uint64_t *ret_bytes)
 {
-    static const char UNITS[] = "KMG";
-    const char *text, *end;
-    uint64_t number;
+    const char *text;
     if (!job_value_text(reader, node, LIMIT_TEXT_SIZE_MAX, &text))
         return false;
-    bool is_read = parse_digits(text, most, &number, &end);
-    const char *unit = is_read && *end ? strchr(UNITS, toupper((unsigned char)*end)) : NULL;
-    unsigned shift = unit ? 10 * (unsigned)(unit - UNITS + 1) : 0;
-    if (!is_read || (*end && (!unit || end[1])) || number == 0 || number > most >> shift)
+    uint64_t bytes = resources_parse_size(text, 1024, most);
+    if (!bytes)
         return job_file_refuse(reader->error, node->place,
                                "`%.40s`: a size like 64K, 1M or 4096 belongs here, up to %lluM", text,
                                (unsigned long long)(most >> 20));
-    *ret_bytes = number << shift;
+    *ret_bytes = bytes;
     return true;
 }
 
