@@ -27,6 +27,16 @@ int file_load(const char *path, size_t size_max, struct buffer *out)
     return error;
 }
 
+char *file_read_text(int directory, const char *path, int flags, char *out, size_t size)
+{
+    int file = openat(directory, path, O_RDONLY | O_CLOEXEC | O_NOCTTY | flags);
+    ssize_t length = file < 0 ? 0 : read(file, out, size - 1);
+    if (file >= 0)
+        close(file);
+    out[MAX_OF(length, 0)] = '\0';
+    return out;
+}
+
 int file_write(int file, struct bytes content)
 {
     for (size_t done = 0; done < content.size;) {

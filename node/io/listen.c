@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/io/file.h"
 #include "node/io/notice.h"
 #include "node/io/socket.h"
 
@@ -172,14 +173,9 @@ void listen_say(const struct listen_result *result)
 
 void listen_load_ports(int directory, struct listen_wish *wish)
 {
-    char text[LIMIT_ADDRESS_COUNT_MAX * ADDRESS_TEXT_ROOM + 1], *rest = text, *line;
-    int file = openat(directory, "ports", O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    char text[LIMIT_ADDRESS_COUNT_MAX * ADDRESS_TEXT_ROOM + 1], *line;
+    char *rest = file_read_text(directory, "ports", O_NOFOLLOW, text, sizeof text);
     wish->before_count = 0;
-    if (file < 0)
-        return;
-    ssize_t size = read(file, text, sizeof text - 1);
-    close(file);
-    text[size > 0 ? size : 0] = 0;
     while ((line = strsep(&rest, "\n")) && *line && wish->before_count < LIMIT_ADDRESS_COUNT_MAX) {
         if (!address_parse(line, 0, &wish->before[wish->before_count]))
             return;
@@ -217,18 +213,9 @@ void listen_save_ports(int directory, const struct listen_wish *wish, const stru
 
 size_t listen_load_seeds(int directory, struct address *ret_seeds, size_t room)
 {
-    char line[ADDRESS_TEXT_ROOM + 2];
+    char text[4096], *rest = file_read_text(directory, "seeds", O_NOFOLLOW, text, sizeof text), *line;
     size_t count = 0;
-    int file = openat(directory, "seeds", O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    FILE *lines = file < 0 ? NULL : fdopen(file, "r");
-    if (!lines && file >= 0)
-        close(file);
-    if (!lines)
-        return 0;
-    while (count < room && fgets(line, sizeof line, lines)) {
-        line[strcspn(line, "\r\n")] = '\0';
+    while (count < room && (line = strsep(&rest, "\r\n")))
         count += address_parse(line, SOCKET_PORT_DEFAULT, &ret_seeds[count]);
-    }
-    fclose(lines);
     return count;
 }

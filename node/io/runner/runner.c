@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "node/io/clock.h"
+#include "node/io/file.h"
 #include "node/io/memory.h"
 #include "node/io/notice.h"
 #include "node/io/runner/exec/descendants.h"
@@ -25,13 +26,10 @@
 
 static bool read_boot_id(uint8_t out[16])
 {
-    char text[64] = "", digits[2 * 16 + 1];
+    char text[64], digits[2 * 16 + 1];
     size_t count = 0;
-    int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-    ssize_t size = fd < 0 ? -1 : read(fd, text, sizeof text - 1);
-    if (fd >= 0)
-        close(fd);
-    for (ssize_t i = 0; i < size && count < sizeof digits - 1; i++)
+    file_read_text(AT_FDCWD, "/proc/sys/kernel/random/boot_id", 0, text, sizeof text);
+    for (size_t i = 0; text[i] && count < sizeof digits - 1; i++)
         if (text[i] != '-' && text[i] != '\n')
             digits[count++] = text[i];
     digits[count] = '\0';

@@ -73,15 +73,11 @@ struct facts {
 // Zeroes of one that is gone.
 static struct facts facts_of(long pid)
 {
-    char path[64], text[1024] = "";
+    char path[64], text[1024];
     int parent, session, thread_count;
     unsigned long long born_ticks;
     snprintf(path, sizeof path, "/proc/%ld/stat", pid);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd >= 0) {
-        (void)!read(fd, text, sizeof text - 1);
-        close(fd);
-    }
+    file_read_text(AT_FDCWD, path, 0, text, sizeof text);
     const char *name_end = strrchr(text, ')'); // the name may contain anything
     if (!name_end ||
         sscanf(name_end, ") %*s %d %*s %d %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d %*s %llu",

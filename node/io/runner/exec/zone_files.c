@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "node/core/calendar/zone_link.h"
+#include "node/io/file.h"
 #include "node/io/zone_source.h"
 #include "proto/definition.h"
 
@@ -52,12 +53,7 @@ static void read_version(const char *folder, struct buffer *out)
 {
     char path[PATH_MAX], line[64];
     snprintf(path, sizeof path, "%s/tzdata.zi", folder);
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
-    if (fd < 0)
-        return;
-    ssize_t size = read(fd, line, sizeof line);
-    buffer_add(out, line, size > 0 ? (size_t)size : 0);
-    close(fd);
+    buffer_add_text(out, file_read_text(AT_FDCWD, path, O_NONBLOCK, line, sizeof line));
 }
 
 static void load(const struct zone_files *files, const char *name, struct buffer *out)

@@ -10,6 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/io/file.h"
+
 enum {
     TEXT_ROOM = 256,
     COLDEST_MILLI = -100000, // inputs that are not wired show what lies beyond these
@@ -26,11 +28,8 @@ static int open_folder(int above, const char *name)
 // Its beginning, without the last newline; "": it cannot be read.
 static const char *read_text(int folder, const char *name, char out[TEXT_ROOM])
 {
-    int file = openat(folder, name, O_RDONLY | O_CLOEXEC);
-    ssize_t size = file < 0 ? 0 : read(file, out, TEXT_ROOM - 1);
-    if (file >= 0)
-        close(file);
-    out[size > 0 ? size - (out[size - 1] == '\n') : 0] = '\0';
+    size_t size = strlen(file_read_text(folder, name, 0, out, TEXT_ROOM));
+    out[size - (size && out[size - 1] == '\n')] = '\0';
     return out;
 }
 
