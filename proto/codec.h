@@ -122,6 +122,7 @@ struct codec_record {
     {                                                                                                        \
         CODEC_ROW(field, CODEC_IS_TEXT, type, member), .may_lack = true, .most = (max)                       \
     }
+#define CODEC_REASON(field, type, member) CODEC_TEXT(field, type, member, LIMIT_TEXT_SIZE_MAX) // see reason.h
 #define CODEC_JOB_TEXT(field, type, member)                                                                  \
     {                                                                                                        \
         CODEC_ROW(field, CODEC_IS_JOB_TEXT, type, member), .most = NAME_JOB_ROOM - 1                         \

@@ -7,12 +7,34 @@
 
 _Static_assert((int)LEDGER_MALFORMED == (int)CODEC_MALFORMED, "one outcome");
 
+static const struct {
+    char name[10];
+    uint8_t traits;
+} STATUSES[] = {
+    [LEDGER_OPEN] = {"open", 0},
+    [LEDGER_DENIED] = {"denied", LEDGER_IS_UNSUCCESSFUL | LEDGER_IS_PROBLEM | LEDGER_IS_NOT_RUN},
+    [LEDGER_BLOCKED] = {"blocked", LEDGER_IS_UNSUCCESSFUL | LEDGER_IS_PROBLEM | LEDGER_IS_NOT_RUN},
+    [LEDGER_MISSED] = {"missed", LEDGER_IS_UNSUCCESSFUL | LEDGER_IS_PROBLEM | LEDGER_IS_NOT_RUN},
+    [LEDGER_SKIPPED] = {"skipped", LEDGER_IS_UNSUCCESSFUL | LEDGER_IS_NOT_RUN},
+    [LEDGER_LOST] = {"lost", LEDGER_IS_UNSUCCESSFUL | LEDGER_IS_PROBLEM | LEDGER_IS_FAILURE},
+    [LEDGER_CANCELLED] = {"cancelled", LEDGER_IS_UNSUCCESSFUL},
+    [LEDGER_TIMEOUT] = {"timeout", LEDGER_IS_UNSUCCESSFUL | LEDGER_IS_PROBLEM | LEDGER_IS_FAILURE |
+                                       LEDGER_IS_COMMAND_FAILURE},
+    [LEDGER_FAILED] = {"failed", LEDGER_IS_UNSUCCESSFUL | LEDGER_IS_PROBLEM | LEDGER_IS_FAILURE |
+                                     LEDGER_IS_COMMAND_FAILURE},
+    [LEDGER_OK] = {"ok", 0},
+};
+
 const char *ledger_status_text(enum ledger_status status)
 {
-    static const char *const texts[] = {"open", "denied",    "blocked", "missed", "skipped",
-                                        "lost", "cancelled", "timeout", "failed", "ok"};
     assert(status >= LEDGER_OPEN && status <= LEDGER_OK);
-    return texts[status];
+    return STATUSES[status].name;
+}
+
+bool ledger_status_is(enum ledger_status status, enum ledger_trait trait)
+{
+    assert(status >= LEDGER_OPEN && status <= LEDGER_OK);
+    return STATUSES[status].traits & trait;
 }
 
 int ledger_epoch_compare(const struct ledger_epoch *a, const struct ledger_epoch *b)
@@ -235,7 +257,7 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_ID(2, struct ledger_result, run),
     CODEC_NUMBER(3, struct ledger_result, attempt, 1, LIMIT_ATTEMPT_MAX),
     CODEC_NUMBER(4, struct ledger_result, status, LEDGER_DENIED, LEDGER_OK),
-    CODEC_TEXT(5, struct ledger_result, reason, LIMIT_TEXT_SIZE_MAX),
+    CODEC_REASON(5, struct ledger_result, reason),
     CODEC_INSTANT(6, struct ledger_result, started_ms),
     CODEC_INSTANT(7, struct ledger_result, ended_ms),
     CODEC_NUMBER(8, struct ledger_result, exit_code, -1, 255),
@@ -268,7 +290,7 @@ static const struct codec_field VERDICT_FIELDS[] = {
     CODEC_INSTANT(2, struct ledger_verdict, last_due_ms),
     CODEC_COUNT(3, struct ledger_verdict, count),
     CODEC_NUMBER(4, struct ledger_verdict, status, LEDGER_DENIED, LEDGER_CANCELLED),
-    CODEC_TEXT(5, struct ledger_verdict, reason, LIMIT_TEXT_SIZE_MAX),
+    CODEC_REASON(5, struct ledger_verdict, reason),
     CODEC_INSTANT(6, struct ledger_verdict, at_ms),
 };
 static const struct codec_record VERDICT = {CODEC_ROWS(VERDICT_FIELDS, struct ledger_verdict),

@@ -27,6 +27,15 @@ enum ledger_status {
 };
 const char *ledger_status_text(enum ledger_status status); // "open" ... "ok"
 
+enum ledger_trait {
+    LEDGER_IS_COMMAND_FAILURE = 1, // the command failed or timed out; counts for retries and self-pause
+    LEDGER_IS_FAILURE = 2,         // the same, or the run was lost
+    LEDGER_IS_NOT_RUN = 4,         // the occurrence was given up without a run
+    LEDGER_IS_PROBLEM = 8,         // needs an operator's attention
+    LEDGER_IS_UNSUCCESSFUL = 16,   // final and not ok
+};
+bool ledger_status_is(enum ledger_status status, enum ledger_trait trait);
+
 struct ledger_epoch { // totally ordered: number, then node id
     uint64_t number;
     struct node_id node;
@@ -73,7 +82,7 @@ struct ledger_result { // kind 42: how a run ended; signer is the executor
     struct run_id run;
     uint32_t attempt;
     enum ledger_status status; // not LEDGER_OPEN
-    const char *reason;        // "" when there is nothing to say
+    const char *reason;        // packed (proto/reason.h); "": none
     int64_t started_ms;        // 0: never started
     int64_t ended_ms;
     int32_t exit_code; // -1: none
@@ -99,7 +108,7 @@ struct ledger_verdict { // kind 43: a status without a run, for one due time or 
     int64_t last_due_ms;
     uint64_t count;            // at least 1; 1 exactly when last_due_ms is due_ms
     enum ledger_status status; // LEDGER_DENIED..LEDGER_CANCELLED: the others need a run
-    const char *reason;
+    const char *reason;        // packed (proto/reason.h)
     int64_t at_ms;
 };
 

@@ -1,5 +1,6 @@
 #include "tests/sim/sim.h"
 
+#include "proto/reason.h"
 #include "tests/sim/sim_check.h"
 #include "tests/sim/sim_fleet.h"
 #include "tests/sim/sim_job.h"
@@ -22,6 +23,10 @@ struct sim *sim_new(uint64_t seed, size_t node_count, int64_t start_wall_ms)
     sim->start_wall_ms = start_wall_ms;
     sim->trace = 0xcbf29ce484222325; // FNV-1a
     sim->is_loud = getenv("SIM_LOUD") != NULL;
+
+#ifdef KATYDID_TESTING
+    reason_scramble(getenv("KATYDID_SCRAMBLE") != NULL);
+#endif
     sim->fleet = sim_fleet_new(node_count);
     sim->net = sim_net_new(node_count);
     sim->jobs = base_alloc(1, sizeof *sim->jobs);

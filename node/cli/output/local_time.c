@@ -69,6 +69,23 @@ char *local_time_in_text(const struct zone *zone, const char *text, int64_t now_
     return (char *)out.data;
 }
 
+struct reader_clock {
+    const struct zone *zone;
+    int64_t now_ms;
+};
+
+static void add_short_time(const void *context, int64_t wall_ms, struct buffer *out)
+{
+    const struct reader_clock *clock = context;
+    buffer_add_text(out, local_time_short(clock->zone, wall_ms, clock->now_ms).text);
+}
+
+struct reason_text local_time_reason(const struct zone *zone, const char *packed, int64_t now_ms)
+{
+    const struct reader_clock clock = {zone, now_ms};
+    return reason_text_local(packed, &(struct reason_clock){add_short_time, &clock});
+}
+
 bool local_time_same_day(const struct zone *zone, int64_t a_ms, int64_t b_ms)
 {
     return wall_time_of(zone, a_ms).day == wall_time_of(zone, b_ms).day;

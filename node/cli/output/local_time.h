@@ -4,6 +4,7 @@
 
 #include "node/cli/output/print.h"
 #include "node/core/calendar/zone.h"
+#include "proto/reason.h"
 
 // "Sun 02:30" within six days of now, "Sun 2026-11-22 02:30" beyond; seconds only where they are not
 // zero. "-" when at_ms is 0.
@@ -16,6 +17,8 @@ struct print_text local_time_long(const struct zone *zone, int64_t at_ms);
 struct print_text local_time_of_day(const struct zone *zone, int64_t at_ms);
 // A sentence of the agent, which knows no reader's zone, with its instants made short. free() it.
 char *local_time_in_text(const struct zone *zone, const char *text, int64_t now_ms);
+// Renders a packed reason with its times as local_time_short prints them.
+struct reason_text local_time_reason(const struct zone *zone, const char *packed, int64_t now_ms);
 // True when both lie on the same day of the zone's calendar.
 bool local_time_same_day(const struct zone *zone, int64_t a_ms, int64_t b_ms);
 

@@ -90,18 +90,3 @@ bool duration_parse(const char *text, uint64_t *ret_ms, struct trigger_error *re
     *ret_ms = total_ms;
     return true;
 }
-
-void duration_print(uint64_t duration_ms, char *out)
-{
-    size_t size = 0;
-    bool whole_weeks = duration_ms % units[0].ms == 0;
-    if (duration_ms == 0)
-        (void)snprintf(out, DURATION_TEXT_SIZE, "0s");
-    for (size_t i = whole_weeks ? 0 : 1; i < COUNT_OF(units) && duration_ms; i++) {
-        uint64_t number = duration_ms / units[i].ms;
-        if (number)
-            size += (size_t)snprintf(out + size, DURATION_TEXT_SIZE - size, "%llu%s",
-                                     (unsigned long long)number, units[i].name);
-        duration_ms %= units[i].ms;
-    }
-}

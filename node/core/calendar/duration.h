@@ -6,15 +6,9 @@
 #define NODE_CORE_CALENDAR_DURATION_H
 
 #include "node/core/calendar/trigger_error.h"
-
-enum {
-    DURATION_TEXT_SIZE = 40, // of the longest text of any uint64, with its zero
-};
+#include "proto/time_text.h"
 
 // Refuses more than LIMIT_PERIOD_MS_MAX (ten years).
 bool duration_parse(const char *text, uint64_t *ret_ms, struct trigger_error *ret_error) WARN_UNUSED;
-// With no part that is zero: "2h30m", "1w" (weeks only when they are whole), "0s". `out` holds
-// DURATION_TEXT_SIZE. duration_parse reads back the same number.
-void duration_print(uint64_t duration_ms, char *out);
 
 #endif

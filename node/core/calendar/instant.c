@@ -159,34 +159,11 @@ bool instant_parse(const char *text, const struct zone *zone, struct instant *re
     return true;
 }
 
-// What has a year of four digits, even with the largest offset.
-static int64_t printable_ms(int64_t ms)
-{
-    static const int64_t most_ms = 253402128000000; // 9999-12-30
-    return MAX_OF(MIN_OF(ms, most_ms), 0);
-}
-
-static size_t print_wall(int64_t wall_ms, char *out)
-{
-    int64_t days = calendar_floor_divide(wall_ms, CALENDAR_DAY_S * 1000LL);
-    int32_t rest_ms = (int32_t)(wall_ms - days * CALENDAR_DAY_S * 1000);
-    struct calendar_date date = calendar_date_of(days);
-    return (size_t)snprintf(out, INSTANT_TEXT_SIZE, "%04d-%02d-%02dT%02d:%02d:%02d.%03d", (int)date.year,
-                            (int)date.month, (int)date.day, rest_ms / 3600000, rest_ms / 60000 % 60,
-                            rest_ms / 1000 % 60, rest_ms % 1000);
-}
-
-void instant_print(int64_t ms, char *out)
-{
-    size_t size = print_wall(printable_ms(ms), out);
-    (void)snprintf(out + size, INSTANT_TEXT_SIZE - size, "Z");
-}
-
 void instant_print_local(int64_t ms, const struct zone *zone, char *out)
 {
-    int64_t shown_ms = printable_ms(ms);
+    int64_t shown_ms = instant_printable_ms(ms);
     int32_t offset_s = zone_offset_at(zone, calendar_floor_divide(shown_ms, 1000)).utc_offset_s;
-    size_t size = print_wall(shown_ms + offset_s * 1000LL, out);
+    size_t size = instant_print_wall(shown_ms + offset_s * 1000LL, out);
     int32_t east_s = offset_s < 0 ? -offset_s : offset_s;
     int seconds = east_s % 60;
     size += (size_t)snprintf(out + size, INSTANT_TEXT_SIZE - size, "%c%02d:%02d", offset_s < 0 ? '-' : '+',

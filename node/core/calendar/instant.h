@@ -9,10 +9,7 @@
 
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/calendar/zone.h"
-
-enum {
-    INSTANT_TEXT_SIZE = 40,
-};
+#include "proto/time_text.h"
 
 struct instant {
     int64_t ms;                // what is meant; in a gap: right after the jump; in an overlap: the first
@@ -24,10 +21,8 @@ struct instant {
 bool instant_parse(const char *text, const struct zone *zone, struct instant *ret,
                    struct trigger_error *ret_error) WARN_UNUSED;
 
-// `out` holds INSTANT_TEXT_SIZE. "2027-03-28T01:30:00.250Z"; instants before 1970 and after 9999
-// are shown as the nearest that has four digits.
-void instant_print(int64_t ms, char *out);
-// "2027-03-28T03:30:00.250+02:00"; an offset with seconds has them: "-00:44:30".
+// `out` holds INSTANT_TEXT_SIZE. "2027-03-28T03:30:00.250+02:00"; an offset with seconds has them:
+// "-00:44:30".
 void instant_print_local(int64_t ms, const struct zone *zone, char *out);
 
 #endif

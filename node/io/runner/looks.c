@@ -48,7 +48,7 @@ void looks_ask(struct looks *looks, const struct check_world *world, const struc
                bool is_stopping)
 {
     struct check check;
-    struct reason found = {""};
+    struct reason found = {0};
     int outcome = check_standing(&check, world, question);
     if (outcome == CHECK_DENIED && check.self)
         reason_set(&found, "%s will deny it: %s", check.self->name, check.reason.text);

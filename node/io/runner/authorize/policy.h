@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 
 #include "proto/definition.h"
+#include "proto/frame.h"
 #include "proto/reason.h"
 
 #define POLICY_SYSTEM_FILE "/etc/katydid/policy"

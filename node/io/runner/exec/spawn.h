@@ -21,6 +21,7 @@
 #include "node/io/runner/exec/flaw.h"
 #include "node/io/runner/exec/lifeline.h"
 #include "proto/definition_options.h"
+#include "proto/frame.h"
 #include "proto/reason.h"
 
 #define SPAWN_OWN_PROGRAM "/proc/self/fd/3"

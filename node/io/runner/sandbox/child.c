@@ -191,6 +191,7 @@ static bool is_passed_on(const char *variable)
         "JOURNAL_STREAM=",
 #ifdef KATYDID_TESTING
         "KATYDID_CLOCK_OFFSET_MS=",
+        "KATYDID_SCRAMBLE=",
 #endif
         "LD_",
         "MALLOC_",

@@ -17,6 +17,7 @@
 #define NODE_IO_RUNNER_WHEN_SENSORS_H
 
 #include "proto/conditions.h"
+#include "proto/frame.h"
 #include "proto/reason.h"
 
 enum {
