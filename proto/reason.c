@@ -61,7 +61,7 @@ struct parameter {
 // `at` points to the opening brace.
 static struct parameter read_parameter(const char *at)
 {
-    static const char TYPES[][10] = {"}", ":job}", ":reason}", ":number}", ":duration}", ":time}"};
+    static const char TYPES[][12] = {"}", ":job}", ":reason}", ":number}", ":duration}", ":time}"};
     at += at[1] == '?' ? 2 : 1;
     struct parameter parameter = {.name = bytes_of(at, strcspn(at, ":}"))};
     while (strncmp(at + parameter.name.size, TYPES[parameter.type], strlen(TYPES[parameter.type])) != 0) {
