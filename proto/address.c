@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/bytes.h"
+#include "proto/text.h"
 
 static bool address_is_mapped(const uint8_t ip[16])
 {
@@ -144,9 +145,9 @@ static bool address_read_ipv6(const char **text, uint8_t ip[16])
     uint8_t tail[16];
     size_t head_size = 0, tail_size = 0;
     memset(ip, 0, 16);
-    if (strncmp(c, "::", 2) != 0 && !address_read_groups(&c, false, ip, &head_size))
+    if (!text_starts_with(c, "::") && !address_read_groups(&c, false, ip, &head_size))
         return false;
-    if (strncmp(c, "::", 2) == 0) {
+    if (text_starts_with(c, "::")) {
         c += 2;
         if (hex_digit(*c) >= 0 && !address_read_groups(&c, true, tail, &tail_size))
             return false;

@@ -4,6 +4,7 @@
 
 #include "proto/change.pb-c.h"
 #include "proto/codec.h"
+#include "proto/text.h"
 
 _Static_assert((int)CHANGE_MALFORMED == (int)CODEC_MALFORMED, "one outcome");
 
@@ -60,7 +61,7 @@ const char *order_variable_problem(const struct order *order, size_t index)
     size_t name_size = strcspn(variable, "=");
     if (name_size == 0 || !variable[name_size])
         return "is not written NAME=VALUE";
-    if (strncmp(variable, "KATYDID_", 8) == 0)
+    if (text_starts_with(variable, "KATYDID_"))
         return "begins with KATYDID_, and those names are set by the agent alone";
     for (size_t i = 0; i < index; i++)
         if (strncmp(order->variables[i], variable, name_size + 1) == 0)

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "proto/text.h"
+
 static bool name_is_first(uint8_t c)
 {
     return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
@@ -96,7 +98,7 @@ void name_join_job(const char *namespace_name, const char *name, char ret_job[NA
 
 const char *name_short_job(const char *job)
 {
-    return strncmp(job, "main/", 5) == 0 ? job + 5 : job;
+    return text_starts_with(job, "main/") ? job + 5 : job;
 }
 
 bool name_matches(const char *pattern, const char *name)

@@ -7,6 +7,7 @@
 #include "node/cli/agent/place.h"
 #include "node/cli/output/print.h"
 #include "node/io/file.h"
+#include "proto/text.h"
 
 enum { FILE_SIZE_MAX = 64 * 1024 };
 
@@ -235,7 +236,7 @@ bool manager_is_plain_path(const char *path)
 
 static bool replace(const char **text, const char *word, const char *by, struct buffer *out)
 {
-    if (strncmp(*text, word, strlen(word)) != 0)
+    if (!text_starts_with(*text, word))
         return false;
     buffer_add_text(out, by);
     *text += strlen(word);

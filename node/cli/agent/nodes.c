@@ -6,6 +6,7 @@
 #include "crdt/scope.h"
 #include "node/cli/output/print.h"
 #include "proto/parcel.h"
+#include "proto/text.h"
 #include "proto/typo.h"
 
 enum { PASS_COUNT_MAX = 64 }; // whoever shows records in a decent order needs one or two
@@ -88,7 +89,7 @@ int nodes_open(const struct command_line *line, struct session *ret_session)
 static bool is_called(const struct node_id *id, const char *name, const char *text)
 {
     return strcmp(name, text) == 0 ||
-           (strlen(text) >= 6 && strncmp(print_hex(id, sizeof *id).text, text, strlen(text)) == 0);
+           (strlen(text) >= 6 && text_starts_with(print_hex(id, sizeof *id).text, text));
 }
 
 static int refuse_two(const char *text, const struct node_id *one, const struct node_id *other)

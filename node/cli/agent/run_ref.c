@@ -5,6 +5,7 @@
 
 #include "node/cli/agent/job_view.h"
 #include "node/cli/output/print.h"
+#include "proto/text.h"
 
 // True for hexadecimal digits, at most those of a run's id; lower-case in ret_run.
 static bool is_run_id(const char *typed, char ret_run[2 * RUN_ID_SIZE + 1])
@@ -51,7 +52,7 @@ int run_ref_find(struct client *client, const struct run_ref *ref, struct contro
     client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         if (!reply.is.run.has_run ||
-            strncmp(print_hex(&reply.is.run.run, RUN_ID_SIZE).text, ref->run, strlen(ref->run)) != 0 ||
+            !text_starts_with(print_hex(&reply.is.run.run, RUN_ID_SIZE).text, ref->run) ||
             (count && run_id_equal(&reply.is.run.run, &ret_row->run)))
             continue;
         count++;

@@ -7,6 +7,7 @@
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/instant.h"
 #include "node/core/calendar/text/phrase.h"
+#include "proto/text.h"
 
 static void add_duration(struct phrase *phrase, const char *before, uint64_t ms)
 {
@@ -167,7 +168,7 @@ static void add_blackout(struct phrase *phrase, const struct definition *definit
     name_join_job(definition->namespace_name, definition->name, job);
     if (cron_parse(blackout->expression, job, &cron, &error))
         explain_cron(&cron, definition->zone, starts);
-    phrase_add(phrase, " from %s", strncmp(starts, "at ", 3) == 0 ? starts + 3 : starts);
+    phrase_add(phrase, " from %s", text_starts_with(starts, "at ") ? starts + 3 : starts);
 }
 
 void trigger_view_modifiers(const struct definition *definition, char *out)

@@ -14,6 +14,7 @@
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
+#include "proto/text.h"
 
 enum { KEY_ID_SIZE_MIN = 4 }; // shorter beginnings of an id are no name
 
@@ -114,7 +115,7 @@ const struct authority_log_operator *key_find_operator(const struct trust *trust
         const struct authority_log_operator *operator_ = &trust->log.operators[i];
         struct print_text id = print_hex(&operator_->id, sizeof operator_->id);
         bool is_meant = strcmp(operator_->name, text) == 0 ||
-                        (strlen(text) >= KEY_ID_SIZE_MIN && strncmp(id.text, text, strlen(text)) == 0);
+                        (strlen(text) >= KEY_ID_SIZE_MIN && text_starts_with(id.text, text));
         if (is_meant && (!found || found->is_revoked))
             found = operator_;
     }

@@ -7,6 +7,7 @@
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/http/route.h"
+#include "proto/text.h"
 
 enum { CALL_COUNT_MAX = 8, ARGUMENT_COUNT_MAX = 16, WORD_SIZE_MAX = 2048 };
 
@@ -92,7 +93,7 @@ static json_t *said(const struct web_person_call *call)
     static const char PREFIX[] = "katydid: ";
     struct buffer text = {0};
     for (const char *line = (const char *)call->child.err.data; *line; line += *line == '\n') {
-        line += strncmp(line, PREFIX, strlen(PREFIX)) == 0 ? strlen(PREFIX) : 0;
+        line += text_starts_with(line, PREFIX) ? strlen(PREFIX) : 0;
         buffer_add_format(&text, "%s%.*s", text.size ? "\n" : "", (int)strcspn(line, "\n"), line);
         line += strcspn(line, "\n");
     }

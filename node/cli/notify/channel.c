@@ -11,6 +11,7 @@
 #include "node/cli/notify/destination.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
+#include "proto/text.h"
 
 #define COMMAND "exec \"$KATYDID_PROGRAM\" notify send"
 
@@ -32,8 +33,7 @@ int channel_job_name(const char *typed, char ret_job[NAME_JOB_ROOM])
 bool channel_is(const struct definition *definition)
 {
     return strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0 && definition->standard_input &&
-           definition->trigger_count && definition->shell &&
-           strncmp(definition->shell, COMMAND, strlen(COMMAND)) == 0;
+           definition->trigger_count && definition->shell && text_starts_with(definition->shell, COMMAND);
 }
 
 static void set_text(struct arena *arena, struct job_file_node *map, const char *key, const char *text)

@@ -5,20 +5,15 @@
 
 #include "node/cli/output/print.h"
 #include "node/io/file.h"
+#include "proto/text.h"
 
 #define LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
-
-// What follows the prefix; NULL: it does not begin so.
-static const char *behind(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
-}
 
 // Of a URL: the @ in front of its host; NULL: none. People write # and ? of a mail password as they are.
 static const char *find_login_end(const char *url)
 {
     const char *start = strstr(url, "://");
-    return start ? memrchr(start + 3, '@', strcspn(start + 3, behind(url, "smtp") ? "/" : "/?#")) : NULL;
+    return start ? memrchr(start + 3, '@', strcspn(start + 3, text_after(url, "smtp") ? "/" : "/?#")) : NULL;
 }
 
 static const char *read_mailbox(const char *text, size_t size, char out[DESTINATION_MAILBOX_ROOM])
@@ -38,8 +33,9 @@ static const char *read_path(const char *text, struct destination *destination)
 
 static const char *read_url(const char *text, struct destination *destination)
 {
-    const char *host = behind(text, "https://") ? behind(text, "https://") : behind(text, "http://");
-    const char *path = behind(text, "file:");
+    const char *host =
+        text_after(text, "https://") ? text_after(text, "https://") : text_after(text, "http://");
+    const char *path = text_after(text, "file:");
     destination->is_in_file = path != NULL;
     if (path)
         return read_path(path, destination);
@@ -68,7 +64,7 @@ static const char *read_smtp(const char *text, struct destination *destination)
     const char *host = strstr(text, "://") + 3, *to = strchr(host, '/');
     if (!to || to == host || !set_server(destination, text, (size_t)(to - text)))
         return "a server and to whom belong there, like smtp://mail.example.org:587/me@example.org";
-    const char *rest = to + strcspn(to, "?"), *from = behind(rest, "?from=");
+    const char *rest = to + strcspn(to, "?"), *from = text_after(rest, "?from=");
     const char *fault = read_mailbox(to + 1, (size_t)(rest - to - 1), destination->to);
     if (fault || !*rest)
         return fault;
@@ -104,7 +100,7 @@ const char *destination_parse(const char *text, struct destination *ret_destinat
     if (text[strspn(text, LETTERS "!#$%&()*+,-./:;=?@[]_~")])
         return "it holds a blank, a quote or another odd character; in a URL write it like %20";
     for (size_t i = 0; i < COUNT_OF(FORMS); i++) {
-        const char *rest = behind(text, FORMS[i].prefix);
+        const char *rest = text_after(text, FORMS[i].prefix);
         if (!rest)
             continue;
         *ret_destination = (struct destination){.kind = FORMS[i].kind};

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "node/io/clock.h"
+#include "proto/text.h"
 
 enum { TOKEN_SIZE = GATE_TOKEN_ROOM - 1 };
 
@@ -80,9 +81,9 @@ static bool is_ours(const struct gate *gate, const char *host)
 // With https it came through a proxy.
 static bool is_same_origin(const struct http_request *request)
 {
-    const char *host = strncmp(request->origin, "http://", 7) == 0    ? request->origin + 7
-                       : strncmp(request->origin, "https://", 8) == 0 ? request->origin + 8
-                                                                      : "";
+    const char *host = text_starts_with(request->origin, "http://")    ? request->origin + 7
+                       : text_starts_with(request->origin, "https://") ? request->origin + 8
+                                                                       : "";
     return !request->origin[0] || strcasecmp(host, request->host) == 0;
 }
 

@@ -4,12 +4,13 @@
 
 #include "node/io/http/assets.h"
 #include "node/io/http/openapi.h"
+#include "proto/text.h"
 
 #define NO_KEY "an agent holds no key of a person; `katydid web` opens a page that signs with yours"
 
 static bool is_for_person(const struct http_request *request)
 {
-    return strncmp(request->path, SITE_PERSON_PATH, strlen(SITE_PERSON_PATH)) == 0;
+    return text_starts_with(request->path, SITE_PERSON_PATH);
 }
 
 static bool admit(struct http *http, struct http_client *client, const struct http_request *request)

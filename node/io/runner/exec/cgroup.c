@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "node/io/file.h"
+#include "proto/text.h"
 
 #define MOUNT "/sys/fs/cgroup"
 #define ASIDE "katydid-agent"
@@ -81,7 +82,7 @@ uint64_t cgroup_read(const struct cgroup *cgroup, const char *file, const char *
     char *text = load(cgroup->path, file);
     uint64_t sum = 0;
     for (const char *at = text; *at; at++)
-        if ((at == text || at[-1] == ' ' || at[-1] == '\n') && strncmp(at, key, strlen(key)) == 0)
+        if ((at == text || at[-1] == ' ' || at[-1] == '\n') && text_starts_with(at, key))
             sum += strtoull(at + strlen(key), NULL, 10);
     free(text);
     return sum;
@@ -119,8 +120,7 @@ static bool remove_below(const char *path, const char *prefix)
     DIR *folder = opendir(path);
     const struct dirent *entry;
     while (folder && (entry = readdir(folder))) {
-        if (entry->d_type != DT_DIR || entry->d_name[0] == '.' ||
-            strncmp(entry->d_name, prefix, strlen(prefix)) != 0)
+        if (entry->d_type != DT_DIR || entry->d_name[0] == '.' || !text_starts_with(entry->d_name, prefix))
             continue;
         const struct cgroup cgroup = below(path, entry->d_name);
         is_clear &= remove_one(&cgroup);
@@ -178,7 +178,7 @@ static void find_own(struct cgroup_tree *tree, const char *mount)
 {
     char *text = load("/proc/self", "cgroup"), *rest, pid[16];
     const char *line = strtok_r(text, "\n", &rest);
-    while (line && strncmp(line, "0::", 3) != 0)
+    while (line && !text_starts_with(line, "0::"))
         line = strtok_r(NULL, "\n", &rest);
     snprintf(pid, sizeof pid, "%d", (int)getpid());
     if (!line || snprintf(tree->own, sizeof tree->own, "%s%s", mount, line + 3) >= (int)sizeof tree->own ||

@@ -14,6 +14,7 @@
 
 #include "node/io/clock.h"
 #include "node/io/notice.h"
+#include "proto/text.h"
 
 #if defined(__has_feature)
 #if __has_feature(address_sanitizer)
@@ -199,7 +200,7 @@ static bool is_passed_on(const char *variable)
         "UBSAN_OPTIONS=", // what its libraries read
     };
     for (size_t i = 0; i < COUNT_OF(PREFIXES); i++)
-        if (strncmp(variable, PREFIXES[i], strlen(PREFIXES[i])) == 0)
+        if (text_starts_with(variable, PREFIXES[i]))
             return true;
     return false;
 }
