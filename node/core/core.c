@@ -359,13 +359,14 @@ static void settled(struct core *core, uint64_t ticket)
 
 static void write_cursors(struct core *core, struct job *job)
 {
-    for (size_t i = 0; i < job->slot_count && job->row; i++) {
-        struct jobs_slot *slot = &job->slots[i];
-        if (slot->decided_ms - slot->written_ms < CORE_CURSOR_MS)
+    for (size_t i = 0; i < job->trigger_count && job->row; i++) {
+        struct trigger_state *slot = &job->triggers[i];
+        if (slot->cursor.decided_ms - slot->cursor.written_ms < CORE_CURSOR_MS)
             continue;
-        const struct ledger_cursor cursor = jobs_cursor(&core->jobs, job, slot->trigger, slot->decided_ms);
+        const struct ledger_cursor cursor =
+            jobs_cursor(&core->jobs, job, slot->trigger, slot->cursor.decided_ms);
         ledger_writer_cursor(&core->ledger, &cursor);
-        slot->written_ms = slot->decided_ms;
+        cursor_mark_written(&slot->cursor);
     }
 }
 
@@ -383,7 +384,7 @@ static void keep_job(struct core *core, struct job *job)
     schedule_show(&core->schedule, job);
     barred_tick(&core->schedule, job);
     jobs_tick(&core->intake, job);
-    struct table_job *row = job->is_paused ? jobs_row(&core->jobs, job->name) : NULL;
+    struct table_job *row = job->spec.is_paused ? jobs_row(&core->jobs, job->name) : NULL;
     if (row && !table_job_is_paused(row, core->self.wall_ms))
         jobs_follow(&core->intake, row);
 }

@@ -466,9 +466,9 @@ void __wrap_learn_row(struct intake *intake, const struct event_row *row)
     if (is_planted(LIARS_ARE_BELIEVED) && job && job->tenure.role != TENURE_OWNER && intake->self->is_ready) {
         size_t trigger = row->is.claim.occurrence.trigger;
         job->tenure.promised = row->is.claim.epoch;
-        if (trigger < job->slot_count)
-            job->slots[trigger].decided_ms =
-                MAX_OF(job->slots[trigger].decided_ms, row->is.claim.occurrence.due_ms);
+        if (trigger < job->trigger_count)
+            job->triggers[trigger].cursor.decided_ms =
+                MAX_OF(job->triggers[trigger].cursor.decided_ms, row->is.claim.occurrence.due_ms);
     }
     __real_learn_row(intake, row);
 }
@@ -510,7 +510,7 @@ WRAP(bool, schedule_waits_for_nothing, const struct schedule *schedule, const st
 bool __wrap_schedule_waits_for_nothing(const struct schedule *schedule, const struct job *job,
                                        const struct jobs_pending *pending)
 {
-    return (is_planted(QUEUED_DO_NOT_COUNT) && job->queued && !job->live) ||
+    return (is_planted(QUEUED_DO_NOT_COUNT) && job->pending.queued_count && !job->run_count) ||
            __real_schedule_waits_for_nothing(schedule, job, pending);
 }
 

@@ -118,12 +118,12 @@ static void note_asked(struct sim *sim, const struct job *job, struct sim_hold *
         hold->asked = hold->answered = 0;
         hold->asked_ms = sim->now_ms;
     }
-    for (size_t i = 0; i < job->asked_count; i++) {
-        size_t node = index_of(sim, &job->asked[i].id);
+    for (size_t i = 0; i < job->takeover.peer_count; i++) {
+        size_t node = index_of(sim, &job->takeover.peers[i].id);
         if (node >= 64)
             continue;
         hold->asked |= UINT64_C(1) << node;
-        hold->answered |= (uint64_t)job->asked[i].answered << node;
+        hold->answered |= (uint64_t)job->takeover.peers[i].answered << node;
     }
 }
 
@@ -164,7 +164,7 @@ static void note_take(struct sim *sim, struct sim_node *node, const struct job *
 static void follow_job(struct sim *sim, struct sim_node *node, const struct job *job)
 {
     struct sim_hold *hold = hold_of(sim, job->name, node->index);
-    if (!hold || !job->row || job->is_each)
+    if (!hold || !job->row || job->spec.is_per_node)
         return;
     if (job->life > hold->life)
         *hold = (struct sim_hold){.life = job->life};
@@ -237,7 +237,7 @@ static void check_owner(struct sim *sim, struct sim_node *node, const char *name
 {
     const struct job *job = jobs_find(&node->core->jobs, name);
     struct sim_hold *hold = hold_of(sim, name, node->index);
-    if (!job || !job->row || job->is_each || !hold || node->core->jobs.count > FOLLOWED_MAX)
+    if (!job || !job->row || job->spec.is_per_node || !hold || node->core->jobs.count > FOLLOWED_MAX)
         return;
     const struct known_attempt *told = find_told(node, job, run);
     bool is_again = run_id_equal(run, &hold->asked_run); // the take was answered with it as running

@@ -102,7 +102,7 @@ struct ledger_claim sim_liar_hand_over(const struct sim_node *liar, const struct
                                  .executor_generation = to->generation,
                                  .attempt = 1,
                                  .epoch = {number, liar->identity->id},
-                                 .definition = job ? job->definition_id : (struct hash){{1}},
+                                 .definition = job ? job->spec.definition_id : (struct hash){{1}},
                                  .count = 1,
                                  .at_ms = sim_node_wall_ms(liar)};
 }
@@ -162,6 +162,6 @@ struct ledger_occurrence sim_liar_due(const struct sim_node *liar, const char *n
     const struct job *job = jobs_find(&liar->core->jobs, name);
     snprintf(occurrence.job, sizeof occurrence.job, "%s", name);
     occurrence.life = job ? job->life : 1;
-    occurrence.schedule_version = job ? job->schedule_version : 1;
+    occurrence.schedule_version = job ? job->spec.schedule_version : 1;
     return occurrence;
 }

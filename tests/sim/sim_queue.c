@@ -70,7 +70,7 @@ void sim_queue_stepped(struct sim_node *node)
         if (node->runner.runs[i]->state == SIM_RUN_LIVE && node->runner.runs[i]->frozen_since_ms)
             check_frozen(node, node->runner.runs[i]);
     for (size_t i = 0; i < core->jobs.count; i++)
-        queued += core->jobs.items[i]->queued;
+        queued += core->jobs.items[i]->pending.queued_count;
     bool is_idle = !queue->running_count && queue->waiting_count + queue->frozen_count &&
                    queue->look_ms > core->self.now_ms && core->self.slots;
     if (!sim_rule(node->sim, SIM_RULE_QUEUED,

@@ -38,13 +38,13 @@ static void show_job(const struct sim *sim, struct sim_node *node, const struct 
             job->name, roles[job->tenure.role], (unsigned long long)job->tenure.epoch.number,
             name_of(sim, &job->tenure.epoch.node), (unsigned long long)job->tenure.promised.number,
             name_of(sim, &job->tenure.promised.node),
-            job->retry_ms ? (long long)(job->retry_ms - node->core->self.now_ms) : 0LL, job->pending_count,
-            job->live);
+            job->takeover.retry_ms ? (long long)(job->takeover.retry_ms - node->core->self.now_ms) : 0LL,
+            job->pending.count, job->run_count);
     for (size_t i = 0; i < rank.count; i++)
         fprintf(stderr, " %s", name_of(sim, &rank.nodes[i]));
-    for (size_t i = 0; job->tenure.role == TENURE_TAKING && i < job->asked_count; i++)
-        fprintf(stderr, ", asked %s%s", name_of(sim, &job->asked[i].id),
-                job->asked[i].answered ? " (answered)" : "");
+    for (size_t i = 0; job->tenure.role == TENURE_TAKING && i < job->takeover.peer_count; i++)
+        fprintf(stderr, ", asked %s%s", name_of(sim, &job->takeover.peers[i].id),
+                job->takeover.peers[i].answered ? " (answered)" : "");
     fprintf(stderr, "%s%s\n", job->problem ? ", " : "", job->problem ? job->problem : "");
 }
 

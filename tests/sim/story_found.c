@@ -56,7 +56,7 @@ static void an_order_is_retried_under_a_new_schedule(void **state)
     assert_int_equal(story_starts(sim, "rare"), 2);
     assert_true(sim_check_last_start(sim, "rare")->is_acknowledged);
     const struct job *own = jobs_find(&node->core->jobs, "main/rare");
-    assert_int_equal(own->live, 0);
+    assert_int_equal(own->run_count, 0);
     story_end(sim);
 }
 

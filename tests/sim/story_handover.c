@@ -309,7 +309,7 @@ static void who_has_no_room_any_more_says_so_and_nothing_is_claimed(void **state
         gossip_note_free_slots(world.owner->core->fleet.gossip, &world.executor->identity->id, 1);
         sim_run(world.sim, 100);
     }
-    assert_int_equal(jobs_find(&world.owner->core->jobs, "main/work")->queued, 1);
+    assert_int_equal(jobs_find(&world.owner->core->jobs, "main/work")->pending.queued_count, 1);
     sim_run(world.sim, MINUTES(11));
     assert_int_equal(story_starts(world.sim, "work"), 1);
     story_end(world.sim);

@@ -55,7 +55,7 @@ static void a_disk_put_back_goes_on_as_the_same_machine(void **state)
 // It claims the next due time of "each", tells the others, and loses power; then its saved disk is put back.
 static void forget_next_claim(struct sim_node *node)
 {
-    while (!jobs_find(&node->core->jobs, "main/each")->pending_count)
+    while (!jobs_find(&node->core->jobs, "main/each")->pending.count)
         sim_run(node->sim, 100);
     sim_run(node->sim, 500);
     sim_node_power_cut(node);

@@ -130,7 +130,8 @@ static void frozen_time_is_told_and_is_no_run_time(void **state)
     struct sim *sim = begin_frozen();
     assert_ends(sim, LEDGER_OK);
     assert_string_equal(ask(sim->nodes[0], CONTROL_RUNS, "main/long").text, "frozen for 25s");
-    assert_in_range(jobs_find(&sim->nodes[0]->core->jobs, "main/long")->estimate.mean_ms, 59990, 60010);
+    assert_in_range(jobs_find(&sim->nodes[0]->core->jobs, "main/long")->outcomes.estimate.mean_ms, 59990,
+                    60010);
     story_end(sim);
 }
 

@@ -323,12 +323,12 @@ void support_room_take(struct support_room *room, struct support_record record)
     support_record_deinit(&record);
 }
 
-static void compile(struct jobs_slot *slot, const struct definition *definition, size_t trigger)
+static void compile(struct trigger_state *slot, const struct definition *definition, size_t trigger)
 {
     const struct definition_trigger *of = &definition->triggers[trigger];
     struct trigger_error error;
     slot->trigger = (uint16_t)trigger;
-    slot->decided_ms = slot->written_ms = stamp_wall_ms(definition->since);
+    slot->cursor.decided_ms = slot->cursor.written_ms = stamp_wall_ms(definition->since);
     slot->end_period_ms = of->from_end ? (int64_t)of->period_ms : 0;
     if (of->kind == DEFINITION_EVERY && of->period_ms < COALESCE_PERIOD_MS)
         slot->block_step_ms = (uint32_t)of->period_ms;
@@ -349,24 +349,24 @@ struct job *support_room_job(struct support_room *room, const struct definition 
     support_room_take(room, record);
     name_join_job(made.namespace_name, made.name, name);
     struct job *job = jobs_get(&room->jobs, name);
-    jobs_free_slots(job);
+    jobs_free_triggers(job);
     job->life = made.life;
     job->row = jobs_row(&room->jobs, name);
-    job->definition_id = id;
-    job->signer = node_id_of(&room->paper.alice.key);
-    job->schedule_version = made.schedule_version;
-    job->since = job->signed_since = made.since;
-    job->max_clock_error_ms = made.max_clock_error_ms;
-    job->is_each = made.spread == DEFINITION_SPREAD_ALL;
-    job->parts_kind = (uint8_t)made.parts.kind;
-    job->is_anywhere = !definition_chooses_nodes(&made);
-    job->zone_tag = jobs_zone_tag(&made);
-    job->slot_count = made.trigger_count;
-    job->slots = base_alloc(job->slot_count, sizeof *job->slots);
-    for (size_t i = 0; i < job->slot_count; i++) {
-        compile(&job->slots[i], &made, i);
-        job->needs_clock |= due_needs_clock(&made.triggers[i]);
-        job->waits |= !due_has_calendar(&made.triggers[i]);
+    job->spec.definition_id = id;
+    job->spec.signer = node_id_of(&room->paper.alice.key);
+    job->spec.schedule_version = made.schedule_version;
+    job->spec.since = job->spec.signed_since = made.since;
+    job->spec.max_clock_error_ms = made.max_clock_error_ms;
+    job->spec.is_per_node = made.spread == DEFINITION_SPREAD_ALL;
+    job->spec.fanout_kind = (uint8_t)made.parts.kind;
+    job->spec.runs_anywhere = !definition_chooses_nodes(&made);
+    job->spec.zone_tag = jobs_zone_tag(&made);
+    job->trigger_count = made.trigger_count;
+    job->triggers = base_alloc(job->trigger_count, sizeof *job->triggers);
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        compile(&job->triggers[i], &made, i);
+        job->spec.needs_clock |= due_needs_clock(&made.triggers[i]);
+        job->spec.has_event_trigger |= !due_has_calendar(&made.triggers[i]);
     }
     job->tenure.role = TENURE_OWNER;
     job->tenure.epoch = job->tenure.promised = (struct ledger_epoch){1, room->self.id};
@@ -376,7 +376,7 @@ struct job *support_room_job(struct support_room *room, const struct definition 
 struct ledger_claim support_room_claim(struct support_room *room, struct job *job, int64_t due_ms,
                                        const struct node_id *executor)
 {
-    const struct known_key key = schedule_key(&room->schedule, job, &job->slots[0], due_ms);
+    const struct known_key key = schedule_key(&room->schedule, job, &job->triggers[0], due_ms);
     const struct occurrence_id occurrence = jobs_occurrence_id(job, &key);
     struct ledger_claim claim = schedule_claim_of(&room->schedule, job, &key, 1);
     claim.run = run_id_of(&occurrence, executor, 1, 1);

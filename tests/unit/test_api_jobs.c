@@ -123,7 +123,7 @@ static void who_sees_to_a_job_knows_how_it_went_last(void **state)
     (void)state;
     (void)support_room_meet(room, OTHER, NULL);
     struct job *job = job_called("backup");
-    jobs_note_last(&job->last, LEDGER_OK, SUPPORT_WALL_MS);
+    jobs_note_last(&job->outcomes.last, LEDGER_OK, SUPPORT_WALL_MS);
     ask_all();
     tell_latest(LEDGER_FAILED, 2000);
     tell_latest(LEDGER_OK, 1000); // it had the job before
@@ -137,8 +137,8 @@ static void of_a_job_for_every_node_what_went_wrong_anywhere_counts(void **state
     (void)state;
     (void)support_room_meet(room, OTHER, NULL);
     struct job *job = job_called("backup");
-    job->is_each = true;
-    jobs_note_last(&job->last, LEDGER_OK, SUPPORT_WALL_MS);
+    job->spec.is_per_node = true;
+    jobs_note_last(&job->outcomes.last, LEDGER_OK, SUPPORT_WALL_MS);
     ask_all();
     tell_latest(LEDGER_FAILED, 1000);
     tell_latest(LEDGER_OK, 2000); // elsewhere

@@ -77,10 +77,10 @@ static void what_needs_a_person_is_found(void **state)
     (void)state;
     add_jobs(5);
     struct job **jobs = room->jobs.items;
-    jobs_note_last(&jobs[0]->last, LEDGER_OK, SUPPORT_WALL_MS);
-    jobs_note_last(&jobs[1]->last, LEDGER_FAILED, SUPPORT_WALL_MS);
-    jobs_note_last(&jobs[2]->last, LEDGER_FAILED, SUPPORT_WALL_MS);
-    jobs[2]->is_paused = true; // somebody has seen to it
+    jobs_note_last(&jobs[0]->outcomes.last, LEDGER_OK, SUPPORT_WALL_MS);
+    jobs_note_last(&jobs[1]->outcomes.last, LEDGER_FAILED, SUPPORT_WALL_MS);
+    jobs_note_last(&jobs[2]->outcomes.last, LEDGER_FAILED, SUPPORT_WALL_MS);
+    jobs[2]->spec.is_paused = true; // somebody has seen to it
     jobs_set_problem(jobs[3], "trigger 1: never");
     assert_string_equal(LIST(.failed = true), "j001 j003");
     assert_string_equal(LIST(.conflicts = true), "");
@@ -93,7 +93,7 @@ static void the_soonest_come_first_however_many_steps_that_takes(void **state)
 {
     (void)state;
     add_jobs(400);
-    room->jobs.items[398]->is_paused = true;
+    room->jobs.items[398]->spec.is_paused = true;
     assert_string_equal(LIST(.at_ms = SUPPORT_WALL_MS + 100000, .limit = 3), "j399 j397 j396");
     assert_int_equal(tally.match_count, 99);
     assert_int_equal(tally.job_count, 400);

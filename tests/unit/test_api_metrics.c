@@ -19,7 +19,7 @@ static void ask(void)
     const struct definition definition = support_definition("backup");
     other = support_room_meet_executor(room, SUPPORT_NODE + 1, 1);
     support_room_job(room, &definition)->health =
-        (struct jobs_health){.is_recalling = true, .is_recalled = true};
+        (struct job_health){.is_recalling = true, .is_recalled = true};
     support_client_ask(room, (struct control_request){.kind = CONTROL_METRICS});
     api_tick(&room->api);
 }

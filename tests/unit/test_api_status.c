@@ -31,7 +31,7 @@ static void what_is_here_is_counted(void **state)
     const struct run_id id = {{1}};
     struct job *job = job_called("a");
     (void)job_called("b");
-    job_called("c")->is_paused = true;
+    job_called("c")->spec.is_paused = true;
     jobs_find(&room->jobs, "main/b")->tenure.role = TENURE_NOT_MINE;
     jobs_add_pending(job, &(struct jobs_pending){.attempt = 1, .cause = FRAME_QUEUED});
     jobs_add_pending(job, &(struct jobs_pending){.attempt = 1, .cause = FRAME_SCHEDULED});

@@ -70,7 +70,7 @@ static void what_nobody_wrote_about_is_explained_by_the_schedule(void **state)
     assert_int_equal(told->after_ms, minute(6));
     assert_string_equal(told->reason, "it was not due then");
     assert_string_equal(why(minute(NOW + 1))->reason, "it lies ahead");
-    job->since = (uint64_t)minute(4) << 16;
+    job->spec.since = (uint64_t)minute(4) << 16;
     assert_string_equal(why(minute(4))->reason, "the schedule began later than this");
     assert_string_equal(why(minute(5))->reason, "nothing is written about it on this node");
     jobs_set_problem(job, "there is no user bob");

@@ -201,7 +201,7 @@ static void how_a_job_went_last_its_owner_tells(void **state)
     (void)state;
     struct arena arena = {0};
     struct job *job = jobs_find(&room->jobs, "main/backup");
-    jobs_note_last(&job->last, LEDGER_FAILED, SUPPORT_WALL_MS);
+    jobs_note_last(&job->outcomes.last, LEDGER_FAILED, SUPPORT_WALL_MS);
     is_asked(MESSAGE_ASK_LATEST);
     const struct message_told told = last_told(&arena);
     assert_int_equal(told.latest_count, 1);

@@ -67,7 +67,7 @@ static void a_stretch_is_written_a_minute_later_and_when_it_is_over(void **state
     assert_true(happens(job, 21));
     barred_tick(&room->schedule, job);
     is_stretch(0, "blackout", 20, 21, 2);
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS + 21 * MINUTE_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS + 21 * MINUTE_MS);
     assert_true(happens(job, 22));
     barred_tick(&room->schedule, job);
     assert_int_equal(room->ledger.writer.verdict_count, 1); // while it grows, ever less often
@@ -95,7 +95,7 @@ static void what_an_owner_before_has_counted_is_not_counted_again(void **state)
 {
     (void)state;
     struct job *job = any_job();
-    job->slots[0].decided_ms = SUPPORT_WALL_MS + 25 * MINUTE_MS;
+    job->triggers[0].cursor.decided_ms = SUPPORT_WALL_MS + 25 * MINUTE_MS;
     assert_true(happens(job, 25));
     support_room_pass(room, HOUR_MS);
     barred_tick(&room->schedule, job);

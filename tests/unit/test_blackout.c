@@ -68,13 +68,13 @@ static void people_read_until_when_the_blackout_lasts(void **state)
     const struct definition_blackout one = {.from_ms = FIRST_MS, .length_ms = HOUR_MS};
     const struct definition definition = with_blackouts(&one, 1);
     char text[BLACKOUT_TEXT_ROOM];
-    struct jobs_slot slots[2] = {{.trigger = 0}, {.trigger = 1, .compiled = open_due(&definition)}};
-    const struct job job = {.slots = slots, .slot_count = COUNT_OF(slots)}; // the first has no calendar
+    struct trigger_state slots[2] = {{.trigger = 0}, {.trigger = 1, .compiled = open_due(&definition)}};
+    const struct job job = {.triggers = slots, .trigger_count = COUNT_OF(slots)}; // the first has no calendar
     blackout_tell(&job, FIRST_MS, text);
     assert_string_equal(text, "blackout until 2027-01-15T09:00:00.000Z");
     blackout_tell(&job, FIRST_MS + HOUR_MS, text);
     assert_string_equal(text, "");
-    jobs_clear_slot(&slots[1]);
+    jobs_clear_trigger(&slots[1]);
 }
 
 static void one_that_never_ends_is_told_as_at_least(void **state)
@@ -83,17 +83,17 @@ static void one_that_never_ends_is_told_as_at_least(void **state)
     const struct definition_blackout always = {.expression = "* * * * *", .length_ms = MINUTE_MS};
     const struct definition definition = with_blackouts(&always, 1);
     char text[BLACKOUT_TEXT_ROOM];
-    struct jobs_slot slot = {.compiled = open_due(&definition)};
-    const struct job job = {.slots = &slot, .slot_count = 1};
+    struct trigger_state slot = {.compiled = open_due(&definition)};
+    const struct job job = {.triggers = &slot, .trigger_count = 1};
     blackout_tell(&job, FIRST_MS, text);
     assert_memory_equal(text, "blackout until at least 2027-01-1", 33);
     assert_int_equal(text[strlen(text) - 1], 'Z'); // whole
-    jobs_clear_slot(&slot);
+    jobs_clear_trigger(&slot);
 }
 
-static struct jobs_slot limits_of(const struct definition *definition)
+static struct trigger_state limits_of(const struct definition *definition)
 {
-    struct jobs_slot slot = {0};
+    struct trigger_state slot = {0};
     struct trigger_error error;
     assert_int_equal(blackout_open(definition, zone_utc(), &slot.barred, &error), 0);
     return slot;
@@ -107,8 +107,8 @@ static void what_happens_outside_the_bounds_starts_nothing(void **state)
     definition.triggers = &on_boot;
     definition.not_before_ms = FIRST_MS - HOUR_MS;
     definition.not_after_ms = FIRST_MS + 2 * HOUR_MS;
-    struct jobs_slot slot = limits_of(&definition);
-    const struct job job = {.slots = &slot, .slot_count = 1};
+    struct trigger_state slot = limits_of(&definition);
+    const struct job job = {.triggers = &slot, .trigger_count = 1};
     assert_non_null(blackout_reason(&job, 0, FIRST_MS - HOUR_MS - 1));
     assert_null(blackout_reason(&job, 0, FIRST_MS - HOUR_MS));
     assert_string_equal(blackout_reason(&job, 0, FIRST_MS), "blackout");
@@ -116,7 +116,7 @@ static void what_happens_outside_the_bounds_starts_nothing(void **state)
     assert_non_null(blackout_reason(&job, 0, FIRST_MS + 2 * HOUR_MS + 1));
     assert_null(blackout_reason(&job, 1, FIRST_MS)); // an order has no trigger, and is obeyed
     assert_int_equal(blackout_slot_end_ms(&slot, FIRST_MS), FIRST_MS + HOUR_MS);
-    jobs_clear_slot(&slot);
+    jobs_clear_trigger(&slot);
 }
 
 static void a_job_that_sets_no_bounds_has_none(void **state)

@@ -102,7 +102,7 @@ static void what_was_claimed_is_known_by_its_cause_and_counted_for_an_hour(void 
     support_room_pass(room, CAUSE_HOUR_MS);
     assert_int_equal(cause_count_lately(&room->causes, job, 0), 1);
     assert_int_equal(cause_count_lately(&room->causes, job, 1), 0);
-    job->schedule_version++; // what belonged to the schedule before counts for this one no more
+    job->spec.schedule_version++; // what belonged to the schedule before counts for this one no more
     assert_int_equal(cause_count_lately(&room->causes, job, 0), 0);
 }
 

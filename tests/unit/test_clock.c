@@ -220,7 +220,7 @@ static void what_was_written_in_a_false_time_is_undone(void **state)
     clock_follow(&room->intake);
     show(SUPPORT_WALL_MS + 24 * HOUR_MS);
     clock_follow(&room->intake);
-    job->slots[0].decided_ms = room->self.wall_ms;
+    job->triggers[0].cursor.decided_ms = room->self.wall_ms;
     assert_false(room->self.clock.is_over);
     show(SUPPORT_WALL_MS);
     clock_follow(&room->intake);

@@ -27,7 +27,7 @@ static struct job *job_every(int64_t period_ms)
 static struct ledger_result run_at(struct job *job, int64_t second)
 {
     int64_t due_ms = SUPPORT_WALL_MS + second * SECOND_MS;
-    const struct jobs_pending pending = {.key = schedule_key(&room->schedule, job, &job->slots[0], due_ms),
+    const struct jobs_pending pending = {.key = schedule_key(&room->schedule, job, &job->triggers[0], due_ms),
                                          .attempt = 1};
     const struct ledger_claim claim = schedule_claim_of(&room->schedule, job, &pending.key, 1);
     launch_run(&room->schedule, job, &pending);
@@ -131,7 +131,7 @@ static void only_the_owner_holds_and_only_short_periods(void **state)
     assert_false(coalesce_end(&room->runs, job, &result));
     job->tenure.role = TENURE_OWNER;
     assert_true(end_at(job, 2));
-    jobs_free_slots(job);
+    jobs_free_triggers(job);
     struct definition definition = support_definition("slow");
     assert_false(end_at(support_room_job(room, &definition), 60));
 }
@@ -149,7 +149,7 @@ static void a_keeper_hears_of_what_is_held(void **state)
 static void close_at(struct job *job, int64_t second, const char *reason)
 {
     int64_t due_ms = SUPPORT_WALL_MS + second * SECOND_MS;
-    const struct known_key key = schedule_key(&room->schedule, job, &job->slots[0], due_ms);
+    const struct known_key key = schedule_key(&room->schedule, job, &job->triggers[0], due_ms);
     const struct ledger_verdict verdict = {.occurrence = jobs_occurrence(job, &key),
                                            .last_due_ms = due_ms,
                                            .count = 1,

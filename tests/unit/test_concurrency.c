@@ -25,7 +25,7 @@ static struct job *job_that(enum definition_busy busy)
 static struct jobs_pending due(const struct job *job, int64_t minute, enum frame_cause cause)
 {
     int64_t due_ms = SUPPORT_WALL_MS + minute * MINUTE_MS;
-    return (struct jobs_pending){.key = schedule_key(&room->schedule, job, &job->slots[0], due_ms),
+    return (struct jobs_pending){.key = schedule_key(&room->schedule, job, &job->triggers[0], due_ms),
                                  .attempt = 1,
                                  .start_ms = due_ms,
                                  .cause = (uint8_t)cause};
@@ -37,7 +37,7 @@ static void start_first(struct job *job)
     const struct jobs_pending pending = due(job, 1, FRAME_SCHEDULED);
     room->self.wall_ms = pending.start_ms;
     launch_run(&room->schedule, job, &pending);
-    assert_int_equal(job->live, 1);
+    assert_int_equal(job->run_count, 1);
     support_room_forget(room);
 }
 
@@ -117,9 +117,9 @@ static void runs_side_by_side_are_allowed_up_to_a_bound(void **state)
     struct job *job = job_that(DEFINITION_BUSY_ALLOW);
     start_first(job);
     assert_int_equal(ask(job, FRAME_SCHEDULED), START_NOW);
-    job->live = LIMIT_ATTEMPT_MAX;
+    job->run_count = LIMIT_ATTEMPT_MAX;
     assert_int_equal(ask(job, FRAME_SCHEDULED), START_LATER);
-    job->live = 1;
+    job->run_count = 1;
 }
 
 static void a_queue_that_is_full_takes_no_more(void **state)

@@ -22,7 +22,7 @@ static struct job *job_with(struct definition definition, const struct definitio
     definition.triggers = trigger;
     support_room_pass(room, 1000);
     struct job *job = support_room_job(room, &definition);
-    job->follows = true;
+    job->spec.has_dependencies = true;
     room->causes.ends.is_stale = true;
     return job;
 }
@@ -53,7 +53,7 @@ static void end(const char *job, int64_t minute, int64_t ago_ms)
 static size_t count_due(const struct job *job)
 {
     dependency_trigger_tick(&room->schedule);
-    return job->pending_count;
+    return job->pending.count;
 }
 
 static void each_end_makes_the_job_due_once(void **state)
@@ -62,12 +62,12 @@ static void each_end_makes_the_job_due_once(void **state)
     struct job *job = job_with(support_definition("report"), &after_backup);
     end("main/backup", 1, 0);
     assert_int_equal(count_due(job), 1);
-    assert_int_equal(job->pending[0].cause, FRAME_UPSTREAM);
+    assert_int_equal(job->pending.items[0].cause, FRAME_UPSTREAM);
     end("main/backup", 2, 0);
     assert_int_equal(count_due(job), 2);
-    job->ends_seen = 0; // as a new owner, who looks at all of them
+    job->events.upstream_serial = 0; // as a new owner, who looks at all of them
     dependency_trigger_look(&room->schedule, job);
-    assert_int_equal(job->pending_count, 2);
+    assert_int_equal(job->pending.count, 2);
 }
 
 static void all_of_one_moment_make_it_due_together(void **state)
@@ -95,7 +95,7 @@ static void an_end_of_long_ago_makes_nothing_due(void **state)
     end("main/backup", 1, 2 * HOUR_MS);
     end("main/backup", 2, 3 * HOUR_MS + 1);
     assert_int_equal(count_due(job), 0);
-    assert_int_equal(slow->pending_count, 1);
+    assert_int_equal(slow->pending.count, 1);
 }
 
 static void who_ends_all_the_time_uses_up_its_own_budget_alone(void **state)
@@ -122,7 +122,7 @@ static void only_the_owner_makes_it_due_and_the_next_finds_it(void **state)
     assert_int_equal(count_due(job), 0);
     job->tenure.role = TENURE_OWNER;
     dependency_trigger_look(&room->schedule, job);
-    assert_int_equal(job->pending_count, 1);
+    assert_int_equal(job->pending.count, 1);
 }
 
 int main(void)

@@ -29,8 +29,8 @@ static struct job *follower(const char *name, const char *after, enum definition
     struct definition definition = support_definition(name);
     definition.triggers = &trigger;
     struct job *job = support_room_job(room, &definition);
-    job->follows = true;
-    job->is_hook = upstream_is_hook(&definition);
+    job->spec.has_dependencies = true;
+    job->spec.is_hook = upstream_is_hook(&definition);
     room->causes.ends.is_stale = true;
     return job;
 }

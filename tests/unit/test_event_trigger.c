@@ -56,7 +56,7 @@ static struct hash emit(const struct envelope_signer *signer, const char *name, 
 static size_t look(struct job *job)
 {
     event_trigger_look(&room->schedule, job, 0);
-    return job->pending_count;
+    return job->pending.count;
 }
 
 static void an_event_that_fits_starts_one_run(void **state)
@@ -69,8 +69,8 @@ static void an_event_that_fits_starts_one_run(void **state)
     const struct hash id = emit(&room->paper.alice, "usb-1", MINUTE_MS);
     assert_int_equal(look(job), 1);
     assert_int_equal(look(job), 1); // the ledger knows it
-    assert_memory_equal(&job->pending[0].key.cause, &id, sizeof id);
-    assert_int_equal(job->pending[0].cause, FRAME_EVENT);
+    assert_memory_equal(&job->pending.items[0].key.cause, &id, sizeof id);
+    assert_int_equal(job->pending.items[0].cause, FRAME_EVENT);
 }
 
 static void an_event_from_before_the_schedule_starts_nothing(void **state)
@@ -117,7 +117,7 @@ static void of_a_burst_the_last_starts_when_it_is_quiet(void **state)
     assert_in_range(again_ms - room->self.now_ms, 5 * SECOND_MS, 5 * SECOND_MS + 1);
     support_room_pass(room, (int64_t)(again_ms - room->self.now_ms));
     assert_int_equal(look(job), 1);
-    assert_memory_equal(&job->pending[0].key.cause, &last, sizeof last);
+    assert_memory_equal(&job->pending.items[0].key.cause, &last, sizeof last);
 }
 
 static void what_a_throttle_holds_back_is_one_stretch(void **state)

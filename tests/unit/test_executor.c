@@ -23,7 +23,8 @@ static struct scene any_scene(void)
     const struct definition definition = support_definition("work");
     struct scene scene = {.owner = support_room_meet_executor(room, SUPPORT_NODE + 1, 0),
                           .job = support_room_job(room, &definition)};
-    const struct known_key key = schedule_key(&room->schedule, scene.job, scene.job->slots, SUPPORT_WALL_MS);
+    const struct known_key key =
+        schedule_key(&room->schedule, scene.job, scene.job->triggers, SUPPORT_WALL_MS);
     scene.tell.claim = schedule_claim_of(&room->schedule, scene.job, &key, 1);
     scene.tell.claim.epoch = (struct ledger_epoch){2, scene.owner};
     tenure_begin(&scene.job->tenure, &scene.tell.claim.epoch);
@@ -49,10 +50,10 @@ static void what_is_told_twice_waits_once_and_after_a_cancel_never_again(void **
     struct scene scene = any_scene();
     hear(&scene, &scene.owner, MESSAGE_TELL_START);
     hear(&scene, &scene.owner, MESSAGE_TELL_START);
-    assert_int_equal(scene.job->pending_count, 1);
+    assert_int_equal(scene.job->pending.count, 1);
     hear(&scene, &scene.owner, MESSAGE_TELL_CANCEL);
     hear(&scene, &scene.owner, MESSAGE_TELL_START);
-    assert_int_equal(scene.job->pending_count, 0);
+    assert_int_equal(scene.job->pending.count, 0);
     assert_int_equal(room->ledger.writer.result_count, 1);
     assert_int_equal(room->ledger.writer.results[0].status, LEDGER_CANCELLED);
 }
@@ -66,7 +67,7 @@ static void an_earlier_epoch_is_refused_and_who_speaks_for_another_is_not_heard(
     hear(&scene, &third, MESSAGE_TELL_START);
     scene.tell.claim.epoch.number--;
     hear(&scene, &scene.owner, MESSAGE_TELL_START);
-    assert_int_equal(scene.job->pending_count, 0);
+    assert_int_equal(scene.job->pending.count, 0);
     assert_int_equal(message_tell_decode(support_room_last_said(room, &scene.owner, MESSAGE_TELL), &answer),
                      0);
     assert_int_equal(answer.word, MESSAGE_TELL_REFUSED);

@@ -22,21 +22,21 @@ static struct job *job_of(struct definition definition)
 static void due_at(const struct job *job, int64_t expected_ms)
 {
     int64_t due_ms = 0;
-    assert_true(fixed_delay_due_ms(&room->jobs, job, &job->slots[0], &due_ms));
+    assert_true(fixed_delay_due_ms(&room->jobs, job, &job->triggers[0], &due_ms));
     assert_int_equal(due_ms, expected_ms);
 }
 
 static void not_due(const struct job *job)
 {
     int64_t due_ms;
-    assert_false(fixed_delay_due_ms(&room->jobs, job, &job->slots[0], &due_ms));
+    assert_false(fixed_delay_due_ms(&room->jobs, job, &job->triggers[0], &due_ms));
 }
 
 static void the_first_is_due_a_period_after_the_schedule_began(void **state)
 {
     (void)state;
     const struct job *job = job_of(support_definition("sync"));
-    assert_true(fixed_delay_is(&job->slots[0]));
+    assert_true(fixed_delay_is(&job->triggers[0]));
     due_at(job, SUPPORT_WALL_MS + PERIOD_MS);
 }
 
@@ -93,9 +93,9 @@ static void the_bounds_of_the_job_hold_for_intervals_too(void **state)
     definition.not_after_ms = SUPPORT_WALL_MS + 6 * PERIOD_MS;
     struct job *job = job_of(definition);
     due_at(job, definition.not_before_ms);
-    job->slots[0].decided_ms = definition.not_before_ms;
+    job->triggers[0].cursor.decided_ms = definition.not_before_ms;
     due_at(job, definition.not_after_ms);
-    job->slots[0].decided_ms++;
+    job->triggers[0].cursor.decided_ms++;
     not_due(job);
 }
 

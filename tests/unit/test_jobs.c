@@ -57,10 +57,10 @@ static void a_deleted_job_runs_nowhere_and_goes_with_its_last_run(void **state)
     support_room_take(room, support_delete(&room->paper, &room->paper.alice, "a", 2, 1000));
     assert_false(jobs_runs_on(&room->jobs, job, &room->self.id));
     job->row = NULL;
-    job->live = 1;
+    job->run_count = 1;
     jobs_forget_if_gone(&room->jobs, job);
     assert_ptr_equal(jobs_find(&room->jobs, "main/a"), job);
-    job->live = 0;
+    job->run_count = 0;
     jobs_forget_if_gone(&room->jobs, job);
     assert_null(jobs_find(&room->jobs, "main/a"));
     assert_ptr_equal(jobs_find(&room->jobs, "main/b"), stays);
@@ -77,9 +77,9 @@ static void what_waits_is_in_the_order_of_its_start(void **state)
     for (size_t i = 0; i < COUNT_OF(starts_ms); i++)
         jobs_add_pending(job, &(struct jobs_pending){.start_ms = starts_ms[i], .attempt = (uint32_t)i + 1});
     static const uint32_t order[] = {2, 4, 3, 1, 5}; // who came first goes first
-    assert_int_equal(job->pending_count, COUNT_OF(order));
+    assert_int_equal(job->pending.count, COUNT_OF(order));
     for (size_t i = 0; i < COUNT_OF(order); i++)
-        assert_int_equal(job->pending[i].attempt, order[i]);
+        assert_int_equal(job->pending.items[i].attempt, order[i]);
 }
 
 static void the_moment_it_takes_to_read_a_time_zone_is_no_complaint(void **state)
@@ -89,12 +89,12 @@ static void the_moment_it_takes_to_read_a_time_zone_is_no_complaint(void **state
     struct job *job = support_room_job(room, &definition);
     assert_null(jobs_complaint(&room->jobs, job));
     jobs_set_problem(job, JOBS_WAITING " for its time zone");
-    job->zone_wanted_ms = room->self.now_ms;
+    job->spec.zone_requested_ms = room->self.now_ms;
     assert_null(jobs_complaint(&room->jobs, job));
     support_room_pass(room, JOBS_ZONE_MS);
     assert_non_null(jobs_complaint(&room->jobs, job));
     jobs_set_problem(job, "denied: signer revoked");
-    job->zone_wanted_ms = room->self.now_ms;
+    job->spec.zone_requested_ms = room->self.now_ms;
     assert_string_equal(jobs_complaint(&room->jobs, job), "denied: signer revoked");
 }
 
@@ -103,14 +103,14 @@ static void a_trouble_is_news_once_and_none_of_a_paused_job(void **state)
     (void)state;
     const struct definition definition = support_definition("backup");
     struct job *job = support_room_job(room, &definition);
-    assert_false(jobs_set_trouble(&job->slots[0], ""));
-    assert_true(jobs_set_trouble(&job->slots[0], "cannot look at /spool"));
-    assert_false(jobs_set_trouble(&job->slots[0], "cannot look at /spool"));
+    assert_false(jobs_set_trouble(&job->triggers[0], ""));
+    assert_true(jobs_set_trouble(&job->triggers[0], "cannot look at /spool"));
+    assert_false(jobs_set_trouble(&job->triggers[0], "cannot look at /spool"));
     assert_string_equal(jobs_complaint(&room->jobs, job), "cannot look at /spool");
-    job->is_paused = true;
+    job->spec.is_paused = true;
     assert_null(jobs_complaint(&room->jobs, job));
-    assert_true(jobs_set_trouble(&job->slots[0], ""));
-    job->is_paused = false;
+    assert_true(jobs_set_trouble(&job->triggers[0], ""));
+    job->spec.is_paused = false;
     assert_null(jobs_complaint(&room->jobs, job));
 }
 

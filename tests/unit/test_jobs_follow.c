@@ -52,7 +52,7 @@ static struct job *defined_and_claimed(void)
     job->tenure.epoch = job->tenure.promised = (struct ledger_epoch){1, room->self.id};
     support_room_pass(room, MINUTE_MS - SCHEDULE_AHEAD_MS);
     schedule_wake(&room->schedule, job);
-    assert_int_equal(job->pending_count, 1);
+    assert_int_equal(job->pending.count, 1);
     return job;
 }
 
@@ -61,9 +61,9 @@ static void a_new_job_stands_in_line_for_an_owner(void **state)
     (void)state;
     const struct definition definition = version(1);
     const struct job *job = define(&definition);
-    assert_int_equal(job->slot_count, 1);
-    assert_non_null(job->slots[0].compiled);
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    assert_int_equal(job->trigger_count, 1);
+    assert_non_null(job->triggers[0].compiled);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
     assert_null(job->problem);
     assert_true(owner_has_work(&room->jobs));
 }
@@ -73,13 +73,13 @@ static void an_edit_that_leaves_the_schedule_alone_moves_nothing(void **state)
     (void)state;
     struct job *job = defined_and_claimed();
     static const char *const argv[] = {"/bin/false"};
-    const struct hash before = job->definition_id;
+    const struct hash before = job->spec.definition_id;
     struct definition edited = version(2);
     edited.argv = argv;
     assert_ptr_equal(define(&edited), job);
-    assert_memory_not_equal(&job->definition_id, &before, sizeof before);
-    assert_int_equal(job->pending_count, 1);
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS + MINUTE_MS);
+    assert_memory_not_equal(&job->spec.definition_id, &before, sizeof before);
+    assert_int_equal(job->pending.count, 1);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS + MINUTE_MS);
     assert_int_equal(job->tenure.role, TENURE_OWNER);
 }
 
@@ -91,7 +91,7 @@ static void another_schedule_begins_where_it_was_signed(void **state)
     edited.schedule_version = 2;
     edited.since = edited.stamp = stamp_of_wall_ms(SUPPORT_WALL_MS + 30000);
     (void)define(&edited);
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS + 30000);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS + 30000);
     assert_int_equal(room->intake.past.count, 1); // what the old one missed is seen to
 }
 
@@ -103,14 +103,14 @@ static void nobody_signs_for_next_year(void **state)
     room->self.clock.followed_ms = 1; // this clock is right, as far as is known
     const struct job *job = define(&ahead);
     int64_t due_ms;
-    assert_true(due_next(job->slots[0].compiled, SUPPORT_WALL_MS, &due_ms));
+    assert_true(due_next(job->triggers[0].compiled, SUPPORT_WALL_MS, &due_ms));
     assert_int_equal(due_ms, SUPPORT_WALL_MS + MINUTE_MS);
 }
 
 static void denied_for(const char *reason, const struct definition *definition)
 {
     const struct job *job = define(definition);
-    assert_true(job->is_denied);
+    assert_true(job->spec.is_denied);
     assert_non_null(strstr(job->problem, reason));
 }
 
@@ -134,7 +134,7 @@ static void what_this_version_cannot_do_is_denied(void **state)
     definition = version(4);
     definition.schedule_version = 3;
     const struct job *job = define(&definition);
-    assert_false(job->is_denied);
+    assert_false(job->spec.is_denied);
     assert_null(job->problem);
 }
 
@@ -174,7 +174,7 @@ static void a_life_that_follows_at_once_inherits_nothing(void **state)
     again.life = 3; // its deletion is still on the way
     assert_ptr_equal(define(&again), job);
     assert_int_equal(job->known.count, 0);
-    assert_int_equal(job->pending_count, 0);
+    assert_int_equal(job->pending.count, 0);
     assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
     assert_int_equal(job->tenure.promised.number, 0);
 }
@@ -189,13 +189,13 @@ static void a_life_that_comes_back_still_has_what_runs(void **state)
     runs_add(&room->runs, &id, job)->state = RUN_RUNNING;
     (void)take(support_delete(&room->paper, &room->paper.bob, "backup", 2, 1000));
     job = take(support_define(&room->paper, &room->paper.bob, "backup", 3, 1));
-    assert_int_equal(job->live, 0); // it is of the life before
+    assert_int_equal(job->run_count, 0); // it is of the life before
     support_trust_entry(&room->paper.trust, support_revoke(SUPPORT_BOB, SUPPORT_STAMP), &revocation);
     assert_int_equal(intake_record(&room->intake, buffer_view(&revocation), INTAKE_PEER, &note), 0);
     intake_follow(&room->intake);
     job = jobs_find(&room->jobs, "main/backup");
     assert_int_equal(job->life, 1);
-    assert_int_equal(job->live, 1); // or the next one would start beside it
+    assert_int_equal(job->run_count, 1); // or the next one would start beside it
     buffer_deinit(&revocation);
 }
 

@@ -51,7 +51,7 @@ static void name_run(struct ledger_claim *claim)
 // As an honest node would claim it.
 static struct event_row claim_by(const struct node_id *signer, int64_t due)
 {
-    const struct known_key key = schedule_key(&room->schedule, job, &job->slots[0], minute(due));
+    const struct known_key key = schedule_key(&room->schedule, job, &job->triggers[0], minute(due));
     struct event_row row = {.kind = EVENT_ROW_CLAIM, .signer = *signer};
     row.is.claim = schedule_claim_of(&room->schedule, job, &key, 1);
     row.is.claim.executor = *signer;
@@ -78,7 +78,7 @@ static struct event_row result_of(const struct event_row *claim, enum ledger_sta
 
 static const struct known_due *known_at(int64_t due)
 {
-    const struct known_key key = schedule_key(&room->schedule, job, &job->slots[0], minute(due));
+    const struct known_key key = schedule_key(&room->schedule, job, &job->triggers[0], minute(due));
     return known_find(&job->known, &key);
 }
 
@@ -89,12 +89,14 @@ static void who_holds_the_job_decides_what_is_to_come(void **state)
     const struct event_row row = claim_by(&holder, 61);
     learn_row(&room->intake, &row);
     assert_non_null(known_at(61));
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS); // what lies between is not told yet
+    assert_int_equal(job->triggers[0].cursor.decided_ms,
+                     SUPPORT_WALL_MS); // what lies between is not told yet
     const struct event_row before = claim_by(&holder, 60);
     learn_row(&room->intake, &before);
-    assert_int_equal(job->slots[0].decided_ms, minute(60)); // that has come: it speaks for all before it
+    assert_int_equal(job->triggers[0].cursor.decided_ms,
+                     minute(60)); // that has come: it speaks for all before it
     learn_row(&room->intake, &row);
-    assert_int_equal(job->slots[0].decided_ms, minute(61));
+    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(61));
 }
 
 // It was read from the disk as the holder's word on all that was due before, and what nobody had seen to was
@@ -108,9 +110,9 @@ static void what_was_claimed_before_holding_the_job_speaks_for_nothing_else(void
     room->self.is_ready = false;
     learn_row(&room->intake, &early);
     assert_non_null(known_at(50));
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
     learn_row(&room->intake, &now);
-    assert_int_equal(job->slots[0].decided_ms, minute(50));
+    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(50));
 }
 
 static void others_reserve_nothing_and_are_heard_of_the_past(void **state)
@@ -121,7 +123,7 @@ static void others_reserve_nothing_and_are_heard_of_the_past(void **state)
     assert_null(known_at(61));
     learn_row(&room->intake, &past);
     assert_non_null(known_at(59));
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
     assert_memory_equal(&job->tenure.promised.node, &holder,
                         sizeof holder); // a claim makes nobody the holder
 }
@@ -220,7 +222,7 @@ static void a_result_of_the_future_is_no_news(void **state)
     assert_null(known_at(61));
     learn_row(&room->intake, &now);
     assert_int_equal(known_at(60)->status, LEDGER_OK);
-    assert_int_equal(job->last.due_ms, minute(60));
+    assert_int_equal(job->outcomes.last.due_ms, minute(60));
 }
 
 static void the_owner_hears_of_a_failure_and_tries_again(void **state)
@@ -229,7 +231,7 @@ static void the_owner_hears_of_a_failure_and_tries_again(void **state)
     struct definition definition = support_definition("retried");
     definition.retry_times = 1;
     job = support_room_job(room, &definition);
-    job->slots[0].decided_ms = room->self.wall_ms;
+    job->triggers[0].cursor.decided_ms = room->self.wall_ms;
     int64_t due_ms = room->self.wall_ms - 20000; // a full minute
     const struct ledger_claim claim = support_room_claim(room, job, due_ms, &other);
     job->known.take++; // this node has taken the job since, and was told that it runs there
@@ -251,20 +253,21 @@ static void a_cursor_speaks_for_what_it_does_not_name(void **state)
                                            .decided_ms = minute(50),
                                            .epoch = {3, holder}};
     learn_row(&room->intake, &row);
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS); // so it counts from the holder alone
+    assert_int_equal(job->triggers[0].cursor.decided_ms,
+                     SUPPORT_WALL_MS); // so it counts from the holder alone
     row.signer = holder;
     learn_row(&room->intake, &row);
-    assert_int_equal(job->slots[0].decided_ms, minute(50) - LEARN_AHEAD_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(50) - LEARN_AHEAD_MS);
     row.signer = room->self.id;
     room->self.is_ready = false; // and from this node's own disk
     learn_row(&room->intake, &row);
-    assert_int_equal(job->slots[0].decided_ms, minute(50));
+    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(50));
 }
 
 static void what_others_do_for_themselves_is_no_concern(void **state)
 {
     (void)state;
-    job->is_each = true;
+    job->spec.is_per_node = true;
     struct event_row row = claim_by(&other, 50);
     row.is.claim.occurrence.target = other;
     name_run(&row.is.claim);
@@ -295,19 +298,19 @@ static void what_is_seen_to_long_after_speaks_for_nothing_else(void **state)
     again.is.claim.at_ms = minute(180);
     learn_row(&room->intake, &stray);
     learn_row(&room->intake, &again);
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
     learn_row(&room->intake, &closed);
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
     struct event_row first = claim_by(&holder, 40); // seed 1070002279
     first.is.claim.at_ms = minute(180);
     learn_row(&room->intake, &first);
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
     caught_up.is.claim.at_ms = minute(60); // seed 1080009481: the clock that reads it may be false too
     learn_row(&room->intake, &caught_up);
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
-    job->slots[0].decided_ms = minute(19); // it counts where it follows
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
+    job->triggers[0].cursor.decided_ms = minute(19); // it counts where it follows
     learn_row(&room->intake, &caught_up);
-    assert_int_equal(job->slots[0].decided_ms, minute(20));
+    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(20));
 }
 
 static void a_cursor_of_before_holding_the_job_hides_nothing_that_is_recent(void **state)
@@ -320,10 +323,10 @@ static void a_cursor_of_before_holding_the_job_hides_nothing_that_is_recent(void
                                            .decided_ms = minute(50),
                                            .epoch = {1, holder}};
     learn_row(&room->intake, &row);
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
     support_room_pass(room, LEARN_OLD_CURSOR_MS);
     learn_row(&room->intake, &row);
-    assert_int_equal(job->slots[0].decided_ms, minute(50) - LEARN_AHEAD_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(50) - LEARN_AHEAD_MS);
 }
 
 // Seeds 8100051, 8200317. A broken disk forgot the claims, and the runner remembered one run.
@@ -333,7 +336,7 @@ static void a_run_that_stands_alone_hides_no_due_time_before_it(void **state)
     const struct event_row claim = claim_by(&holder, 30), result = result_of(&claim, LEDGER_OK);
     learn_row(&room->intake, &result);
     assert_non_null(known_at(30));
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
 }
 
 // Who takes a job over claims again whatever was claimed of it, by a liar as well.
@@ -345,7 +348,7 @@ static void what_was_claimed_here_before_its_turn_speaks_for_nothing_else(void *
     room->self.is_ready = false;
     learn_row(&room->intake, &early);
     assert_non_null(known_at(50));
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
 }
 
 int main(void)

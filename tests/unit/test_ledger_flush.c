@@ -24,7 +24,7 @@ static struct job *job_called(const char *name)
 static struct ledger_claim claim_of(struct job *job, int64_t minute)
 {
     const struct known_key key =
-        schedule_key(&room->schedule, job, &job->slots[0], SUPPORT_WALL_MS + minute * MINUTE_MS);
+        schedule_key(&room->schedule, job, &job->triggers[0], SUPPORT_WALL_MS + minute * MINUTE_MS);
     return schedule_claim_of(&room->schedule, job, &key, 1);
 }
 

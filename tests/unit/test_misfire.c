@@ -33,7 +33,7 @@ static struct job *look_at(const struct definition *definition, int64_t at)
 {
     struct job *job = support_room_job(room, definition);
     support_room_pass(room, at * MINUTE_MS);
-    misfire_slot(&room->schedule, job, &job->slots[0]);
+    misfire_slot(&room->schedule, job, &job->triggers[0]);
     return job;
 }
 
@@ -54,7 +54,7 @@ static void the_last_one_still_runs_and_those_before_it_were_missed(void **state
     const struct job *job = look_at(&definition, 65);
     assert_int_equal(room->ledger.writer.verdict_count, 1);
     is_verdict(0, LEDGER_MISSED, 10, 50, 5);
-    assert_int_equal(job->slots[0].decided_ms, minute(50));
+    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(50));
 }
 
 static void a_last_one_older_than_its_period_does_not_run(void **state)
@@ -64,7 +64,7 @@ static void a_last_one_older_than_its_period_does_not_run(void **state)
     definition.not_after_ms = minute(30);
     const struct job *job = look_at(&definition, 65);
     is_verdict(0, LEDGER_MISSED, 10, 30, 3);
-    assert_int_equal(job->slots[0].decided_ms, minute(30));
+    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(30));
 }
 
 static void a_job_that_catches_up_on_nothing_has_missed_it_all(void **state)
@@ -82,7 +82,7 @@ static void all_within_the_window_run_where_the_job_wants_them_all(void **state)
     definition.catch_up_within_ms = 35 * MINUTE_MS;
     const struct job *job = look_at(&definition, 65);
     is_verdict(0, LEDGER_MISSED, 10, 20, 2);
-    assert_int_equal(job->slots[0].decided_ms, minute(20)); // the one of minute 30 is within it
+    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(20)); // the one of minute 30 is within it
 }
 
 static void no_more_run_than_may_wait(void **state)
@@ -100,10 +100,10 @@ static void a_start_that_is_late_by_seconds_is_none_that_was_missed(void **state
     const struct definition definition = defined(DEFINITION_CATCH_UP_NONE);
     struct job *job = support_room_job(room, &definition);
     support_room_pass(room, 10 * MINUTE_MS + SCHEDULE_LATE_MS);
-    misfire_slot(&room->schedule, job, &job->slots[0]);
+    misfire_slot(&room->schedule, job, &job->triggers[0]);
     assert_int_equal(room->ledger.writer.verdict_count, 0);
     support_room_pass(room, 1);
-    misfire_slot(&room->schedule, job, &job->slots[0]);
+    misfire_slot(&room->schedule, job, &job->triggers[0]);
     is_verdict(0, LEDGER_MISSED, 10, 10, 1);
 }
 
@@ -120,7 +120,7 @@ static void a_blackout_parts_what_was_missed_and_is_never_caught_up(void **state
     is_verdict(2, LEDGER_MISSED, 60, 60, 1);
     assert_int_equal(room->ledger.writer.verdict_count, 3);
     assert_string_equal(room->ledger.writer.verdicts[1].reason, "blackout");
-    assert_int_equal(job->slots[0].decided_ms, minute(60));
+    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(60));
 }
 
 static void a_blackout_is_told_when_it_is_over(void **state)
@@ -131,7 +131,7 @@ static void a_blackout_is_told_when_it_is_over(void **state)
     definition.blackouts = &blackout;
     definition.blackout_count = 1;
     struct job *job = look_at(&definition, 54);
-    struct jobs_slot *slot = &job->slots[0];
+    struct trigger_state *slot = &job->triggers[0];
     is_verdict(0, LEDGER_MISSED, 10, 20, 2);
     assert_int_equal(misfire_miss(&room->schedule, job, slot, room->self.wall_ms), 0);
     assert_false(misfire_blackout(&room->schedule, job, slot));
@@ -152,7 +152,7 @@ static void a_deadline_is_the_window_of_its_trigger(void **state)
     struct job *job = look_at(&definition, 12);
     assert_int_equal(room->ledger.writer.verdict_count, 0); // it still runs
     support_room_pass(room, 2 * MINUTE_MS);
-    misfire_slot(&room->schedule, job, &job->slots[0]);
+    misfire_slot(&room->schedule, job, &job->triggers[0]);
     is_verdict(0, LEDGER_MISSED, 10, 10, 1);
     assert_non_null(strstr(room->ledger.writer.verdicts[0].reason, "deadline"));
 }
@@ -162,7 +162,7 @@ static void the_runner_starts_a_first_attempt_within_the_window_or_a_minute(void
     (void)state;
     struct definition definition = defined(DEFINITION_CATCH_UP_NONE);
     struct job *job = support_room_job(room, &definition);
-    struct known_key key = schedule_key(&room->schedule, job, &job->slots[0], minute(10));
+    struct known_key key = schedule_key(&room->schedule, job, &job->triggers[0], minute(10));
     assert_int_equal(misfire_latest_ms(&room->schedule, job, &key), minute(11));
     key.cause.b[0] = 1;
     assert_true(misfire_latest_ms(&room->schedule, job, &key) == INT64_MAX);
@@ -170,7 +170,7 @@ static void the_runner_starts_a_first_attempt_within_the_window_or_a_minute(void
     strcpy(definition.name, "report");
     definition.catch_up_spread_ms = 5 * MINUTE_MS;
     job = support_room_job(room, &definition);
-    key = schedule_key(&room->schedule, job, &job->slots[0], minute(10));
+    key = schedule_key(&room->schedule, job, &job->triggers[0], minute(10));
     assert_int_equal(misfire_latest_ms(&room->schedule, job, &key), minute(25));
 }
 

@@ -53,8 +53,8 @@ static void an_order_is_carried_out_once(void **state)
     const struct order order = order_of(ORDER_RUN);
     give(&order);
     orders_take_up(&room->schedule, "main/backup"); // as by each new owner
-    assert_int_equal(job->pending_count, 1);
-    assert_int_equal(job->pending[0].cause, FRAME_ORDERED);
+    assert_int_equal(job->pending.count, 1);
+    assert_int_equal(job->pending.items[0].cause, FRAME_ORDERED);
 }
 
 static void an_order_for_others_or_another_life_is_left_to_them(void **state)
@@ -67,12 +67,12 @@ static void an_order_for_others_or_another_life_is_left_to_them(void **state)
     for_life.life = 3;
     for_life.random[0] = 2;
     give(&for_life);
-    job->is_each = true; // else its owner hands the run over
+    job->spec.is_per_node = true; // else its owner hands the run over
     give(&for_other);
     job->tenure.role = TENURE_NOT_MINE;
     const struct order order = order_of(ORDER_RUN);
     give(&order);
-    assert_int_equal(job->pending_count, 0);
+    assert_int_equal(job->pending.count, 0);
 }
 
 static void an_order_that_nobody_took_up_is_told_as_missed(void **state)
@@ -96,18 +96,18 @@ static void past_due_times_run_anew_as_their_order_says(void **state)
 {
     (void)state;
     support_room_pass(room, 60 * MINUTE_MS);
-    job->slots[0].decided_ms = room->self.wall_ms;
+    job->triggers[0].cursor.decided_ms = room->self.wall_ms;
     struct order order = order_of(ORDER_RUN);
     order.from_ms = SUPPORT_WALL_MS + 10 * MINUTE_MS;
     order.until_ms = SUPPORT_WALL_MS + 12 * MINUTE_MS;
     give(&order);
-    assert_int_equal(job->pending_count, 3); // both ends are meant
+    assert_int_equal(job->pending.count, 3); // both ends are meant
     for (int64_t i = 0; i < 3; i++) {
-        assert_int_equal(job->pending[i].key.due_ms, order.from_ms + i * MINUTE_MS);
-        assert_true(known_is_backfill(&job->pending[i].key));
+        assert_int_equal(job->pending.items[i].key.due_ms, order.from_ms + i * MINUTE_MS);
+        assert_true(known_is_backfill(&job->pending.items[i].key));
     }
     orders_take_up(&room->schedule, "main/backup");
-    assert_int_equal(job->pending_count, 3);
+    assert_int_equal(job->pending.count, 3);
 }
 
 static void too_many_past_due_times_are_not_begun(void **state)
@@ -118,7 +118,7 @@ static void too_many_past_due_times_are_not_begun(void **state)
     order.from_ms = SUPPORT_WALL_MS + MINUTE_MS;
     order.until_ms = SUPPORT_WALL_MS + (BACKFILL_COUNT_MAX + 1) * MINUTE_MS;
     give(&order);
-    assert_int_equal(job->pending_count, 0);
+    assert_int_equal(job->pending.count, 0);
 }
 
 static void to_cancel_ends_what_runs_and_what_waits(void **state)
@@ -130,7 +130,7 @@ static void to_cancel_ends_what_runs_and_what_waits(void **state)
     assert_int_equal(room->runs.count, 1);
     const struct order run = order_of(ORDER_RUN);
     give(&run);
-    assert_int_equal(job->pending_count, 1);
+    assert_int_equal(job->pending.count, 1);
     struct order cancel = order_of(ORDER_CANCEL);
     cancel.random[0] = 2;
     struct support_record record = {0};
@@ -141,7 +141,7 @@ static void to_cancel_ends_what_runs_and_what_waits(void **state)
         if (hash_equal(&row->record->id.hash, &id.hash))
             orders_follow(&room->schedule, row);
     assert_true(room->runs.items[0]->is_cancelled);
-    assert_int_equal(job->pending_count, 0);
+    assert_int_equal(job->pending.count, 0);
     assert_int_equal(room->ledger.writer.verdicts[0].status, LEDGER_CANCELLED);
 }
 

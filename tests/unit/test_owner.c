@@ -149,7 +149,7 @@ static void a_job_may_ask_for_a_clock_of_known_error(void **state)
     struct definition definition = support_definition("backup");
     definition.max_clock_error_ms = 100;
     struct job *job = job_of(&definition);
-    job->needs_clock = true;
+    job->spec.needs_clock = true;
     assert_true(rank_of(job).nobody_eligible); // nobody can tell how wrong it is
     room->self.clock.error_ms = 101;
     assert_true(rank_of(job).nobody_eligible);
@@ -162,7 +162,7 @@ static void a_time_zone_that_a_node_lacks_keeps_the_job_away(void **state)
     (void)state;
     struct job *job = any_job();
     struct member_alive lacking = willing;
-    job->zone_tag = lacking.zones.unknown[0] = 42;
+    job->spec.zone_tag = lacking.zones.unknown[0] = 42;
     (void)support_room_meet(room, OTHER, NULL);
     (void)support_room_hear(room, OTHER, lacking);
     assert_int_equal(count_owned(job, &room->self.id), LIFE_COUNT);

@@ -72,11 +72,11 @@ static void a_job_that_nobody_may_run_is_settled_by_its_first_keeper(void **stat
     const struct job *job = fresh(&definition);
     follow();
     assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
-    assert_true(job->settles);
+    assert_true(job->ranking.records_skips);
     assert_string_equal(job->problem, "no eligible node: none has role=storage");
     (void)support_room_meet(room, OTHER, &(struct labels){storage, 1});
     follow();
-    assert_false(job->settles);
+    assert_false(job->ranking.records_skips);
     assert_null(job->problem);
 }
 
@@ -91,7 +91,7 @@ static void each_node_sees_to_its_own_without_asking(void **state)
     follow();
     assert_int_equal(job->tenure.role, TENURE_OWNER);
     assert_int_equal(job->tenure.epoch.number, 42); // what was claimed before is seen to be given up
-    job->needs_clock = true;
+    job->spec.needs_clock = true;
     room->self.clock.is_distrusted = true;
     follow();
     assert_int_equal(job->tenure.role, TENURE_NOT_MINE);

@@ -274,7 +274,7 @@ static void what_was_decided_in_a_false_time_settles_nothing(void **state)
     row.is.cursor = (struct ledger_cursor){
         .job = "main/backup", .life = 1, .schedule_version = 1, .decided_ms = minute(OVER + 660)};
     job = support_room_job(room, &definition);
-    job->slots[0].decided_ms = row.is.cursor.decided_ms;
+    job->triggers[0].cursor.decided_ms = row.is.cursor.decided_ms;
     support_room_take(room, support_delete(&room->paper, &room->paper.alice, "backup", 2, OVER * MINUTE_MS));
     follow();
     past_learn(&room->intake, &row);

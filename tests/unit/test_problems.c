@@ -71,19 +71,19 @@ static void a_job_that_went_wrong_is_told_until_it_goes_well(void **state)
 {
     (void)state;
     struct job *job = job_called("backup");
-    jobs_note_last(&job->last, LEDGER_FAILED, SUPPORT_WALL_MS);
+    jobs_note_last(&job->outcomes.last, LEDGER_FAILED, SUPPORT_WALL_MS);
     one("job backup: failed", "`katydid why backup`");
     assert_int_equal(find().findings[0].matter, CONTROL_OF_JOB);
     assert_string_equal(find().findings[0].subject, "main/backup");
-    job->is_paused = true;
+    job->spec.is_paused = true;
     none();
-    job->is_paused = false;
+    job->spec.is_paused = false;
     job->tenure.role = TENURE_NOT_MINE; // then its owner knows better
     none();
-    job->told = job->last;
-    job->told_ms = 1;
+    job->reported.last = job->outcomes.last;
+    job->reported.received_ms = 1;
     one("job backup: failed", "`katydid why backup`");
-    job->told_ms = 0; // before somebody asked
+    job->reported.received_ms = 0; // before somebody asked
     none();
 }
 
@@ -95,7 +95,7 @@ static void the_longest_name_stands_whole_in_the_advice(void **state)
     const char *own = job->name;
     job->name = memset(name, 'x', sizeof name - 1);
     snprintf(advice, sizeof advice, "`katydid why %s`", name);
-    jobs_note_last(&job->last, LEDGER_FAILED, SUPPORT_WALL_MS);
+    jobs_note_last(&job->outcomes.last, LEDGER_FAILED, SUPPORT_WALL_MS);
     one("failed", advice);
     job->name = own;
 }
@@ -109,7 +109,7 @@ static void jobs_that_share_a_problem_share_a_line(void **state)
         struct definition definition = support_definition((const char *[]){"a", "b", "c"}[i]);
         definition.triggers = &daily;
         definition.zone = "Mars/Olympus";
-        room->self.zones.known.unknown[0] = support_room_job(room, &definition)->zone_tag;
+        room->self.zones.known.unknown[0] = support_room_job(room, &definition)->spec.zone_tag;
     }
     (void)zones_find(&room->self, "Mars/Olympus", &problem);
     strcpy(room->self.zones.items[0].problem, "time zone Mars/Olympus is unknown: install or update tzdata");
@@ -153,7 +153,7 @@ static void what_jobs_share_counts_once_where_no_line_is_left(void **state)
         definition.zone = is_lost ? "Mars/Olympus" : definition.zone;
         struct job *job = support_room_job(room, &definition);
         if (is_lost)
-            room->self.zones.known.unknown[0] = job->zone_tag;
+            room->self.zones.known.unknown[0] = job->spec.zone_tag;
         else
             jobs_set_problem(job, "trigger 1: no such day");
     }
@@ -194,14 +194,14 @@ static void who_answers_no_take_holds_up_jobs(void **state)
     (void)state;
     const struct node_id other = support_room_meet(room, OTHER, NULL);
     struct job *job = job_called("backup");
-    const struct jobs_asked asked = {.id = other, .sent = true, .tries = TAKEOVER_SILENT_TRIES - 1};
-    job->asked = base_copy(&asked, sizeof asked);
-    job->asked_count = job->asked_capacity = 1;
+    const struct job_takeover_peer asked = {.id = other, .sent = true, .tries = TAKEOVER_SILENT_TRIES - 1};
+    job->takeover.peers = base_copy(&asked, sizeof asked);
+    job->takeover.peer_count = job->takeover.peer_capacity = 1;
     job->tenure.role = TENURE_TAKING;
     none();
-    job->asked[0].tries++;
+    job->takeover.peers[0].tries++;
     one("node-101 does not say what it knows", "`katydid expel node-101`");
-    job->asked[0].answered = true;
+    job->takeover.peers[0].answered = true;
     none();
 }
 

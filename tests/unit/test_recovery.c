@@ -30,7 +30,7 @@ static struct scene scene_of(struct definition definition)
     definition.triggers = &every_hour;
     scene.job = support_room_job(room, &definition);
     scene.claim = support_room_claim(room, scene.job, due_ms, &scene.other);
-    scene.job->slots[0].decided_ms = due_ms;
+    scene.job->triggers[0].cursor.decided_ms = due_ms;
     scene.job->known.take++;
     scene.job->tenure.epoch.number++;
     return scene;
@@ -43,7 +43,7 @@ static struct scene any_scene(void)
 
 static void look(const struct scene *scene, int64_t ms_after_due)
 {
-    const struct known_key key = schedule_key(&room->schedule, scene->job, &scene->job->slots[0], due_ms);
+    const struct known_key key = schedule_key(&room->schedule, scene->job, &scene->job->triggers[0], due_ms);
     support_room_pass(room, due_ms + ms_after_due - room->self.wall_ms);
     assert_true(recovery_known(&room->schedule, scene->job, &key));
 }
@@ -55,8 +55,8 @@ static void is_claimed_again(const struct scene *scene, uint32_t attempt, enum f
     const struct ledger_claim *claim = &room->ledger.writer.claims[0];
     assert_int_equal(claim->attempt, attempt);
     assert_memory_equal(&claim->executor, &room->self.id, sizeof claim->executor);
-    assert_int_equal(scene->job->pending_count, 1);
-    assert_int_equal(scene->job->pending[0].cause, cause);
+    assert_int_equal(scene->job->pending.count, 1);
+    assert_int_equal(scene->job->pending.items[0].cause, cause);
 }
 
 static void is_closed(enum ledger_status status, const char *reason)
@@ -73,7 +73,7 @@ static void what_was_given_up_before_it_was_due_starts_on_time(void **state)
     const struct scene scene = any_scene();
     look(&scene, -1000);
     is_claimed_again(&scene, 1, FRAME_SCHEDULED);
-    assert_int_equal(scene.job->pending[0].start_ms, due_ms);
+    assert_int_equal(scene.job->pending.items[0].start_ms, due_ms);
 }
 
 static void who_lives_and_gave_it_up_never_ran_it(void **state)
@@ -219,7 +219,7 @@ static void a_failed_run_is_tried_again_after_its_delay(void **state)
     support_room_end(room, scene.job, &scene.claim, LEDGER_FAILED);
     look(&scene, 2000);
     is_claimed_again(&scene, 2, FRAME_RETRY);
-    assert_int_equal(scene.job->pending[0].start_ms, due_ms + 1000 + 30000);
+    assert_int_equal(scene.job->pending.items[0].start_ms, due_ms + 1000 + 30000);
 }
 
 static void a_paused_job_tries_nothing_again(void **state)
@@ -230,10 +230,10 @@ static void a_paused_job_tries_nothing_again(void **state)
     const struct scene scene = scene_of(definition);
     support_room_pass(room, due_ms + 1000 - room->self.wall_ms);
     support_room_end(room, scene.job, &scene.claim, LEDGER_FAILED);
-    scene.job->is_paused = true;
+    scene.job->spec.is_paused = true;
     look(&scene, 2000);
     assert_int_equal(room->ledger.writer.claim_count, 0);
-    scene.job->is_paused = false;
+    scene.job->spec.is_paused = false;
     look(&scene, 3000);
     is_claimed_again(&scene, 2, FRAME_RETRY);
 }
@@ -245,7 +245,7 @@ static void news_that_nobody_was_asked_about_waits_for_another_take(void **state
     scene.job->known.items[0].attempts[0].take = scene.job->known.take; // it came after this take began
     look(&scene, 10000);
     assert_int_equal(room->ledger.writer.claim_count + room->ledger.writer.verdict_count, 0);
-    assert_true(scene.job->look_ms > room->self.now_ms);
+    assert_true(scene.job->ranking.recheck_ms > room->self.now_ms);
 }
 
 static void nobody_claimed_it(void **state)
@@ -253,7 +253,7 @@ static void nobody_claimed_it(void **state)
     (void)state;
     const struct scene scene = any_scene();
     const struct known_key key =
-        schedule_key(&room->schedule, scene.job, &scene.job->slots[0], due_ms + 60 * MINUTE_MS);
+        schedule_key(&room->schedule, scene.job, &scene.job->triggers[0], due_ms + 60 * MINUTE_MS);
     assert_false(recovery_known(&room->schedule, scene.job, &key));
 }
 

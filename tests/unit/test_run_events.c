@@ -62,7 +62,7 @@ static void a_result_waits_for_the_last_word(void **state)
     assert_int_equal(result()->status, LEDGER_FAILED);
     assert_int_equal(result()->exit_code, 3);
     assert_int_equal(result()->output_bytes, 8);
-    assert_int_equal(job->live, 0);
+    assert_int_equal(job->run_count, 0);
     tell(&ended, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 3}); // once more
     assert_int_equal(result()->status, LEDGER_FAILED);
     assert_int_equal(room->runs.count, 0);
@@ -136,7 +136,7 @@ static void whoever_took_the_job_hears_that_its_run_never_began(void **state)
     run_events_tick(&room->schedule);
     assert_int_equal(result()->status, LEDGER_LOST);
     assert_int_equal(room->runs.count, 0);
-    assert_int_equal(job->live, 0);
+    assert_int_equal(job->run_count, 0);
 }
 
 static void a_run_that_never_began_took_no_machine_down(void **state)
@@ -187,10 +187,10 @@ static void output_that_nobody_reads_holds_up_no_command(void **state)
 static struct frame running(const struct job *of)
 {
     const struct known_key key =
-        schedule_key(&room->schedule, of, &of->slots[0], SUPPORT_WALL_MS + MINUTE_MS);
+        schedule_key(&room->schedule, of, &of->triggers[0], SUPPORT_WALL_MS + MINUTE_MS);
     return (struct frame){.kind = FRAME_RUNNING,
                           .run = schedule_claim_of(&room->schedule, of, &key, 1).run,
-                          .start = {.definition = of->definition_id, .due_ms = key.due_ms, .attempt = 1},
+                          .start = {.definition = of->spec.definition_id, .due_ms = key.due_ms, .attempt = 1},
                           .started_ms = SUPPORT_WALL_MS + MINUTE_MS};
 }
 
@@ -205,7 +205,7 @@ static void a_run_that_outlived_its_process_is_adopted(void **state)
     run_events_frame(&room->schedule, &frame);
     run_events_frame(&room->schedule, &frame);
     assert_int_equal(room->runs.count, 1);
-    assert_int_equal(job->live, 1);
+    assert_int_equal(job->run_count, 1);
     assert_int_equal(job->known.count, 1);                  // so nobody here claims it again
     assert_non_null(support_room_next(room, EFFECT_QUERY)); // what it said so far
 }
@@ -244,7 +244,7 @@ static void a_start_by_the_calendar_is_not_repeated_before_the_clock_shows_its_t
 {
     (void)state;
     (void)start(support_definition("backup"));
-    job->needs_clock = true;
+    job->spec.needs_clock = true;
     support_room_pass(room, 10000);
     room->self.clock.correction_ms = 3600000;
     run_events_tick(&room->schedule);

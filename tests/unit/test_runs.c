@@ -18,7 +18,7 @@ static struct support_room *const room = &support_room_fixture;
 static struct run *start(struct job *job, int64_t minute)
 {
     const struct jobs_pending pending = {
-        .key = schedule_key(&room->schedule, job, &job->slots[0], SUPPORT_WALL_MS + minute * MINUTE_MS),
+        .key = schedule_key(&room->schedule, job, &job->triggers[0], SUPPORT_WALL_MS + minute * MINUTE_MS),
         .attempt = 1};
     const struct ledger_claim claim = schedule_claim_of(&room->schedule, job, &pending.key, 1);
     launch_run(&room->schedule, job, &pending);
@@ -120,7 +120,7 @@ static void one_start_is_one_run(void **state)
     const struct jobs_pending again = {.key = run->key, .attempt = 1};
     launch_run(&room->schedule, job, &again);
     assert_int_equal(room->runs.count, 1);
-    assert_int_equal(job->live, 1);
+    assert_int_equal(job->run_count, 1);
 }
 
 static void to_cancel_a_job_ends_its_runs_and_no_other(void **state)

@@ -80,11 +80,11 @@ static void only_the_owner_claims_and_nothing_while_it_cannot_run(void **state)
     room->self.slots = 0;
     wake_at(job, MINUTE_MS);
     room->self.slots = 4;
-    job->is_denied = true;
+    job->spec.is_denied = true;
     wake_at(job, MINUTE_MS);
     assert_int_equal(room->ledger.writer.claim_count, 0);
     assert_int_equal(next_wake_ms(), INT64_MAX);
-    job->is_denied = false;
+    job->spec.is_denied = false;
     wake_at(job, MINUTE_MS);
     assert_int_equal(room->ledger.writer.claim_count, 1);
 }
@@ -97,8 +97,8 @@ static void due_times_a_second_apart_are_claimed_as_one_block(void **state)
     assert_int_equal(room->ledger.writer.claim_count, 1);
     assert_int_equal(claim_at(0)->count, COALESCE_BLOCK_MS / SECOND_MS);
     assert_int_equal(claim_at(0)->step_ms, SECOND_MS);
-    assert_int_equal(job->pending_count, 10);
-    assert_int_equal(job->pending[9].start_ms, SUPPORT_WALL_MS + 10 * SECOND_MS);
+    assert_int_equal(job->pending.count, 10);
+    assert_int_equal(job->pending.items[9].start_ms, SUPPORT_WALL_MS + 10 * SECOND_MS);
     wake_at(job, 9 * SECOND_MS - 1);
     assert_int_equal(room->ledger.writer.claim_count, 1);
     wake_at(job, 9 * SECOND_MS); // two seconds before the eleventh
@@ -148,7 +148,7 @@ static void a_machine_that_runs_all_it_can_starts_no_more(void **state)
     wake_at(busy, 0);
     wake_at(job, MINUTE_MS);
     assert_int_equal(room->runs.count, 1);
-    assert_int_equal(job->queued, 1);
+    assert_int_equal(job->pending.queued_count, 1);
     runs_remove(&room->runs, room->runs.items[0]);
     dispatch_run(&room->schedule);
     assert_string_equal(room->runs.items[0]->job, "main/backup");
@@ -178,10 +178,10 @@ static void what_waited_too_long_for_the_machine_is_given_up(void **state)
     wake_at(job, MINUTE_MS - SCHEDULE_AHEAD_MS);
     support_room_pass(room, SCHEDULE_AHEAD_MS + MINUTE_MS); // the minute in which it may be caught up
     schedule_expire(&room->schedule, job);
-    assert_int_equal(job->pending_count, 1);
+    assert_int_equal(job->pending.count, 1);
     support_room_pass(room, 1);
     schedule_expire(&room->schedule, job);
-    assert_int_equal(job->pending_count, 0);
+    assert_int_equal(job->pending.count, 0);
     assert_int_equal(room->ledger.writer.verdicts[0].status, LEDGER_MISSED);
 }
 
@@ -210,12 +210,12 @@ static void to_cancel_spares_what_is_not_due_yet(void **state)
     wake_at(job, MINUTE_MS - SCHEDULE_AHEAD_MS);
     schedule_order(&room->schedule, job, &order, 0);
     schedule_cancel(&room->schedule, job, NULL);
-    assert_int_equal(job->pending_count, 1);
+    assert_int_equal(job->pending.count, 1);
     assert_int_equal(room->ledger.writer.verdict_count, 1);
     assert_memory_equal(&room->ledger.writer.verdicts[0].occurrence.cause, &order, sizeof order);
     const struct run_id run = claim_at(0)->run; // unless it is meant by name
     schedule_cancel(&room->schedule, job, &run);
-    assert_int_equal(job->pending_count, 0);
+    assert_int_equal(job->pending.count, 0);
     assert_int_equal(room->ledger.writer.verdicts[1].status, LEDGER_CANCELLED);
 }
 
@@ -224,8 +224,8 @@ static void what_was_claimed_for_an_old_schedule_is_skipped(void **state)
     (void)state;
     struct job *job = job_at(&every_minute);
     wake_at(job, MINUTE_MS - SCHEDULE_AHEAD_MS);
-    job->schedule_version++;
-    job->slots[0].decided_ms = SUPPORT_WALL_MS + MINUTE_MS;
+    job->spec.schedule_version++;
+    job->triggers[0].cursor.decided_ms = SUPPORT_WALL_MS + MINUTE_MS;
     wake_at(job, MINUTE_MS);
     assert_int_equal(room->runs.count, 0);
     assert_int_equal(room->ledger.writer.verdicts[0].status, LEDGER_SKIPPED);

@@ -33,13 +33,13 @@ static void pause(struct job *job)
     struct support_record record = {0};
     record.id = support_sign_pause(&room->paper.alice, &pause, &record.envelope);
     support_room_take(room, record);
-    job->is_paused = true;
+    job->spec.is_paused = true;
     stall_follow(&room->schedule, job);
 }
 
 static void resume(struct job *job)
 {
-    job->is_paused = false;
+    job->spec.is_paused = false;
     stall_follow(&room->schedule, job);
 }
 
@@ -70,7 +70,7 @@ static void a_pause_is_told_with_who_and_why_and_what_it_cost(void **state)
     is_stretch(LEDGER_SKIPPED, 1, 5);
     assert_string_equal(last_verdict()->reason, "paused by operator-2: the disk is being replaced");
     assert_null(job->stall);
-    assert_int_equal(job->slots[0].decided_ms, SUPPORT_WALL_MS + 5 * MINUTE_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS + 5 * MINUTE_MS);
 }
 
 static void a_long_pause_costs_few_records_each_with_the_whole_stretch(void **state)
@@ -130,10 +130,10 @@ static void what_was_claimed_before_a_pause_is_not_started(void **state)
     schedule_wake(&room->schedule, job);
     pause(job);
     stall_tick(&room->schedule, job);
-    assert_int_equal(job->pending_count, 1); // it may be resumed until then
+    assert_int_equal(job->pending.count, 1); // it may be resumed until then
     support_room_pass(room, SCHEDULE_AHEAD_MS);
     stall_tick(&room->schedule, job);
-    assert_int_equal(job->pending_count, 0);
+    assert_int_equal(job->pending.count, 0);
     is_stretch(LEDGER_SKIPPED, 1, 1);
 }
 
@@ -147,7 +147,7 @@ static void a_job_that_nobody_may_own_is_settled_by_its_first_keeper_alone(void 
     support_room_pass(room, HOUR_MS);
     stall_tick(&room->schedule, job);
     assert_int_equal(room->ledger.writer.verdict_count, 0);
-    job->settles = true;
+    job->ranking.records_skips = true;
     stall_tick(&room->schedule, job);
     is_stretch(LEDGER_BLOCKED, 1, 59);
 }
@@ -157,12 +157,12 @@ static void a_wrong_clock_judges_no_calendar(void **state)
     (void)state;
     struct job *job = any_job();
     pause(job);
-    job->needs_clock = true;
+    job->spec.needs_clock = true;
     room->self.clock.is_distrusted = true;
     support_room_pass(room, HOUR_MS);
     stall_tick(&room->schedule, job);
     assert_int_equal(room->ledger.writer.verdict_count, 0);
-    job->needs_clock = false;
+    job->spec.needs_clock = false;
     stall_tick(&room->schedule, job);
     is_stretch(LEDGER_SKIPPED, 1, 60);
 }

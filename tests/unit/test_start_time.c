@@ -28,7 +28,7 @@ static struct job *job_with(uint64_t jitter_ms, uint64_t spread_ms, const struct
 
 static struct known_key key_at(const struct job *job, int64_t at_ms)
 {
-    return schedule_key(&room->schedule, job, &job->slots[0], at_ms);
+    return schedule_key(&room->schedule, job, &job->triggers[0], at_ms);
 }
 
 static void jitter_moves_every_start_of_a_job_by_the_same_span(void **state)

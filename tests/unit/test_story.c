@@ -25,7 +25,7 @@ static void a_line_says_what_it_is_about(void **state)
     (void)state;
     const struct definition definition = support_definition("backup");
     struct job *job = support_room_job(room, &definition);
-    const struct known_key key = schedule_key(&room->schedule, job, &job->slots[0], SUPPORT_WALL_MS);
+    const struct known_key key = schedule_key(&room->schedule, job, &job->triggers[0], SUPPORT_WALL_MS);
     const struct occurrence_id occurrence = jobs_occurrence_id(job, &key);
     support_room_forget(room);
     story_add(&room->self, job, &key, "attempt %d", 2);

@@ -17,7 +17,7 @@ static struct support_room *const room = &support_room_fixture;
 static struct hash define(const char *name)
 {
     const struct definition definition = support_definition(name);
-    return support_room_job(room, &definition)->definition_id;
+    return support_room_job(room, &definition)->spec.definition_id;
 }
 
 static size_t count_records(const struct node_id *to)

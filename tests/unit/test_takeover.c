@@ -71,7 +71,7 @@ static void whoever_kept_the_job_is_asked_before_anything_is_owned(void **state)
                      0);
     assert_int_equal(asked.count, 1);
     assert_int_equal(asked.jobs[0].epoch_number, 8); // above any it has seen
-    assert_int_equal(asked.jobs[0].decided_ms, job->slots[0].decided_ms);
+    assert_int_equal(asked.jobs[0].decided_ms, job->triggers[0].cursor.decided_ms);
     arena_deinit(&arena);
     const struct message_taken_job answer = promise();
     hear(&other, &answer);
@@ -119,7 +119,7 @@ static void who_is_refused_goes_above_that_a_little_later(void **state)
     hear(&other, &refusal);
     assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
     assert_int_equal(job->tenure.promised.number, 20);
-    assert_in_range(job->retry_ms, room->self.now_ms + 1000, room->self.now_ms + 2000);
+    assert_in_range(job->takeover.retry_ms, room->self.now_ms + 1000, room->self.now_ms + 2000);
 }
 
 static void a_liar_raises_no_epoch_beyond_a_bound(void **state)
@@ -139,9 +139,9 @@ static void an_owner_before_that_only_others_remember_is_asked_too(void **state)
     const struct node_id before = support_room_meet(room, OTHER + 1, NULL);
     struct message_taken_job answer = promise();
     take();
-    for (size_t i = job->asked_count; i-- > 0;) // as if it had not been known here
-        if (node_id_equal(&job->asked[i].id, &before))
-            job->asked[i] = job->asked[--job->asked_count];
+    for (size_t i = job->takeover.peer_count; i-- > 0;) // as if it had not been known here
+        if (node_id_equal(&job->takeover.peers[i].id, &before))
+            job->takeover.peers[i] = job->takeover.peers[--job->takeover.peer_count];
     answer.previous_owner = before;
     hear(&other, &answer);
     assert_int_equal(job->tenure.role, TENURE_TAKING);
@@ -166,9 +166,10 @@ static void what_runs_elsewhere_and_what_was_decided_is_learnt(void **state)
     answer.running_count = 1;
     hear(&other, &answer);
     assert_int_equal(job->tenure.role, TENURE_OWNER);
-    assert_int_equal(job->slots[0].decided_ms, room->self.wall_ms); // by no other clock than this one
+    assert_int_equal(job->triggers[0].cursor.decided_ms,
+                     room->self.wall_ms); // by no other clock than this one
     assert_true(known_was_running(&job->known, &claim.run, &job->tenure.epoch));
-    assert_int_equal(job->pending_count, 0); // it goes on there
+    assert_int_equal(job->pending.count, 0); // it goes on there
 }
 
 static void news_of_open_due_times_is_asked_about_once_more(void **state)
@@ -180,7 +181,7 @@ static void news_of_open_due_times_is_asked_about_once_more(void **state)
     job->known.items[0].attempts[0].epoch.number = 7;
     hear(&other, &answer);
     assert_int_equal(job->tenure.role, TENURE_TAKING);
-    assert_int_equal(job->round, 1);
+    assert_int_equal(job->takeover.round, 1);
     assert_int_equal(job->tenure.epoch.number, 9);
     answer.asked_number = answer.epoch_number = 9;
     takeover_flush(&room->takeovers);
@@ -238,7 +239,7 @@ static void a_promise_is_durable_before_it_is_given(void **state)
     schedule_wake(&room->schedule, job);
     ask(2, 1);
     assert_int_equal(job->tenure.role, TENURE_NOT_MINE); // and owns nothing from then on
-    assert_int_equal(job->pending_count, 0);
+    assert_int_equal(job->pending.count, 0);
     assert_int_equal(support_room_count_said(room, &other, MESSAGE_TAKEN), 0);
     ask(2, 1); // asked again meanwhile
     end_queries();
@@ -254,7 +255,7 @@ static void what_runs_here_is_told(void **state)
 {
     (void)state;
     const struct jobs_pending pending = {
-        .key = schedule_key(&room->schedule, job, &job->slots[0], SUPPORT_WALL_MS), .attempt = 1};
+        .key = schedule_key(&room->schedule, job, &job->triggers[0], SUPPORT_WALL_MS), .attempt = 1};
     launch_run(&room->schedule, job, &pending);
     ask(2, 1);
     settle();
@@ -324,7 +325,7 @@ static void a_job_whose_records_do_not_fit_is_not_answered(void **state)
 static void jobs_that_each_node_runs_are_taken_by_nobody(void **state)
 {
     (void)state;
-    job->is_each = true;
+    job->spec.is_per_node = true;
     ask(2, 1);
     settle();
     assert_int_equal(support_room_count_said(room, &other, MESSAGE_TAKEN), 0);
@@ -336,7 +337,7 @@ static size_t count_asked(void)
 {
     size_t count = 0;
     for (size_t i = 0; i < room->jobs.count; i++)
-        count += room->jobs.items[i]->asked_count && room->jobs.items[i]->asked[0].sent;
+        count += room->jobs.items[i]->takeover.peer_count && room->jobs.items[i]->takeover.peers[0].sent;
     return count;
 }
 

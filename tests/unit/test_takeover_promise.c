@@ -96,7 +96,7 @@ static void while_the_owner_is_there_it_is_the_turn_of_who_is_first(void **state
     struct job *job = any_job();
     find_life(job, &first);
     assert_true(takeover_is_turn(&room->takeovers, job, &first));
-    assert_null(job->early);
+    assert_null(job->takeover.early);
     assert_true(takeover_is_turn(&room->takeovers, job, &second)); // its view may differ for a while
     assert_int_equal(job->tenure.promised.number, 1);
     support_room_pass(room, TAKEOVER_EARLY_MS);

@@ -50,20 +50,20 @@ static void a_boot_starts_each_job_once_after_its_delay(void **state)
     struct job *job = job_with(&after_boot, DEFINITION_SPREAD_ALL);
     room->causes.happenings.boot[0] = 7;
     triggers_ready(&room->schedule);
-    assert_true(job->awaits_boot);
+    assert_true(job->events.awaits_boot);
     support_room_pass(room, 5 * MINUTE_MS - 1);
     keep_house(job);
-    assert_int_equal(job->pending_count, 0);
+    assert_int_equal(job->pending.count, 0);
     assert_null(next_boot_done()); // who is killed now begins anew
     support_room_pass(room, 1);
     keep_house(job);
-    assert_int_equal(job->pending_count, 1);
-    assert_int_equal(job->pending[0].cause, FRAME_BOOT);
+    assert_int_equal(job->pending.count, 1);
+    assert_int_equal(job->pending.items[0].cause, FRAME_BOOT);
     const struct effect_write *done = next_boot_done();
     assert_int_equal(done->value.data[0], 7);
     causes_load(&room->causes, done->value); // the next process of the same boot
     triggers_ready(&room->schedule);
-    assert_false(job->awaits_boot);
+    assert_false(job->events.awaits_boot);
 }
 
 static void a_boot_job_that_may_not_run_waits_an_hour(void **state)
@@ -75,10 +75,10 @@ static void a_boot_job_that_may_not_run_waits_an_hour(void **state)
     triggers_ready(&room->schedule);
     support_room_pass(room, 5 * MINUTE_MS + CAUSE_BOOT_MS - 1);
     keep_house(job);
-    assert_true(job->awaits_boot);
+    assert_true(job->events.awaits_boot);
     support_room_pass(room, 1);
     keep_house(job);
-    assert_false(job->awaits_boot);
+    assert_false(job->events.awaits_boot);
     assert_non_null(next_boot_done());
 }
 
@@ -88,7 +88,7 @@ static void a_boot_is_of_one_machine(void **state)
     struct job *job = job_with(&after_boot, DEFINITION_SPREAD_ONE); // any node may own it
     room->causes.happenings.boot[0] = 7;
     triggers_ready(&room->schedule);
-    assert_false(job->awaits_boot);
+    assert_false(job->events.awaits_boot);
 }
 
 // --- files ---
@@ -103,15 +103,15 @@ static void a_file_that_changed_starts_its_job_once(void **state)
     triggers_offer(&room->schedule, job);
     assert_non_null(support_room_next_frame(room, FRAME_RECORD)); // then the runner watches
     struct frame seen = {.kind = FRAME_HAPPENED, .name = "a.csv"};
-    seen.start.definition = job->definition_id;
+    seen.start.definition = job->spec.definition_id;
     seen.start.cause_record.b[0] = 1;
     triggers_seen(&room->schedule, &seen);
     triggers_seen(&room->schedule, &seen); // it says so until a START names it
-    assert_int_equal(job->pending_count, 1);
+    assert_int_equal(job->pending.count, 1);
     seen.start.definition.b[0] ^= 1; // of a definition that is no more
     seen.start.cause_record.b[0] = 2;
     triggers_seen(&room->schedule, &seen);
-    assert_int_equal(job->pending_count, 1);
+    assert_int_equal(job->pending.count, 1);
 }
 
 static void what_cannot_be_watched_is_said_once(void **state)
@@ -121,7 +121,7 @@ static void what_cannot_be_watched_is_said_once(void **state)
         .kind = DEFINITION_FILE, .path = "/spool", .changes = DEFINITION_FILE_CREATE};
     struct job *job = job_with(&on_file, DEFINITION_SPREAD_ONE);
     struct frame frame = {.kind = FRAME_WATCH, .reason = "/spool is no folder"};
-    frame.start.definition = job->definition_id;
+    frame.start.definition = job->spec.definition_id;
     support_room_forget(room);
     triggers_watched(&room->schedule, &frame);
     triggers_watched(&room->schedule, &frame);
@@ -158,12 +158,12 @@ static void a_member_that_leaves_starts_whoever_waits_for_that(void **state)
     support_room_pass(room, 1000);
     leave(&elsewhere);
     triggers_tick(&room->schedule);
-    assert_int_equal(job->pending_count, 0);
+    assert_int_equal(job->pending.count, 0);
     leave(&there);
     triggers_tick(&room->schedule); // at once
     triggers_tick(&room->schedule);
-    assert_int_equal(job->pending_count, 1);
-    assert_int_equal(job->pending[0].cause, FRAME_MEMBER);
+    assert_int_equal(job->pending.count, 1);
+    assert_int_equal(job->pending.items[0].cause, FRAME_MEMBER);
 }
 
 static void a_change_of_long_ago_is_no_news_to_a_new_owner(void **state)
@@ -178,7 +178,7 @@ static void a_change_of_long_ago_is_no_news_to_a_new_owner(void **state)
     leave(&second);
     support_room_pass(room, COMINGS_NEW_MS);
     triggers_tick(&room->schedule);
-    assert_int_equal(job->pending_count, 1);
+    assert_int_equal(job->pending.count, 1);
 }
 
 static void when_many_leave_no_more_start_than_an_hour_takes(void **state)
@@ -192,7 +192,7 @@ static void when_many_leave_no_more_start_than_an_hour_takes(void **state)
     for (size_t i = 0; i < COUNT_OF(ids); i++)
         leave(&ids[i]);
     triggers_tick(&room->schedule);
-    assert_int_equal(job->pending_count, EVENT_FATE_PER_HOUR);
+    assert_int_equal(job->pending.count, EVENT_FATE_PER_HOUR);
 }
 
 int main(void)

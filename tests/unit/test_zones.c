@@ -89,12 +89,12 @@ static void jobs_go_by_the_zone_as_soon_as_it_is_here(void **state)
     definition.zone = "Europe/Berlin";
     struct job *job = support_room_job(room, &definition);
     int64_t before_ms, due_ms;
-    assert_true(due_next(job->slots[0].compiled, SUPPORT_WALL_MS, &before_ms)); // by UTC
+    assert_true(due_next(job->triggers[0].compiled, SUPPORT_WALL_MS, &before_ms)); // by UTC
     (void)zones_find(&room->self, "Europe/Berlin", &problem);
     jobs_set_problem(job, JOBS_WAITING " for its time zone");
     answer_with_file("Europe/Berlin");
     assert_null(job->problem);
-    assert_true(due_next(job->slots[0].compiled, SUPPORT_WALL_MS, &due_ms));
+    assert_true(due_next(job->triggers[0].compiled, SUPPORT_WALL_MS, &due_ms));
     assert_int_equal(due_ms, before_ms - 2 * 3600 * 1000); // summer time
 }
 

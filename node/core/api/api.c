@@ -106,14 +106,15 @@ void api_latest(struct api *api, uint64_t query, const struct message_latest *la
     if (!job)
         return;
     const struct jobs_last told = {latest->due_ms, latest->status};
-    bool is_first = job->told_ms + ASK_PATIENCE_MS < answer->deadline_ms;
-    if (is_first || (job->is_each ? jobs_went_wrong(&told) : told.due_ms >= job->told.due_ms))
-        job->told = told;
-    if (is_first || !job->is_each || latest->trouble[0]) {
-        free(job->told_trouble);
-        job->told_trouble = latest->trouble[0] ? base_copy_text(latest->trouble) : NULL;
+    bool is_first = job->reported.received_ms + ASK_PATIENCE_MS < answer->deadline_ms;
+    if (is_first ||
+        (job->spec.is_per_node ? jobs_went_wrong(&told) : told.due_ms >= job->reported.last.due_ms))
+        job->reported.last = told;
+    if (is_first || !job->spec.is_per_node || latest->trouble[0]) {
+        free(job->reported.trouble);
+        job->reported.trouble = latest->trouble[0] ? base_copy_text(latest->trouble) : NULL;
     }
-    job->told_ms = api->self->now_ms;
+    job->reported.received_ms = api->self->now_ms;
 }
 
 static void all_said(struct api *api, struct answer *answer)

@@ -22,7 +22,7 @@ enum {
 };
 
 // The next due time that no blackout holds.
-static bool next_of_slot(const struct jobs_slot *slot, int64_t after_ms, int64_t *ret_due_ms)
+static bool next_of_slot(const struct trigger_state *slot, int64_t after_ms, int64_t *ret_due_ms)
 {
     for (int i = 0; slot->compiled && i < ANSWER_BLACKOUT_MAX; i++) {
         if (!due_next(slot->compiled, after_ms, ret_due_ms))
@@ -39,8 +39,8 @@ static bool next_of_slot(const struct jobs_slot *slot, int64_t after_ms, int64_t
 static int64_t due_after_ms(const struct api *api, const struct job *job, int64_t after_ms, bool is_first)
 {
     int64_t next_ms = 0;
-    for (size_t i = 0; i < job->slot_count; i++) {
-        const struct jobs_slot *slot = &job->slots[i];
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        const struct trigger_state *slot = &job->triggers[i];
         int64_t due_ms;
         bool has_one = fixed_delay_is(slot) ? fixed_delay_due_ms(api->jobs, job, slot, &due_ms) &&
                                                   (is_first || due_ms > after_ms)
@@ -68,9 +68,10 @@ static const char *name_rank(struct api *api, const struct owner_rank *rank,
 // As whoever sees to it says: this node, or those that were asked just now.
 static struct jobs_last last_of(const struct job *job)
 {
-    bool is_told = job->told.due_ms && job->tenure.role != TENURE_OWNER;
-    bool is_worse = job->is_each && jobs_went_wrong(&job->told) && !jobs_went_wrong(&job->last);
-    return is_told || is_worse ? job->told : job->last;
+    bool is_told = job->reported.last.due_ms && job->tenure.role != TENURE_OWNER;
+    bool is_worse = job->spec.is_per_node && jobs_went_wrong(&job->reported.last) &&
+                    !jobs_went_wrong(&job->outcomes.last);
+    return is_told || is_worse ? job->reported.last : job->outcomes.last;
 }
 
 struct signed_records { // of a job, beside its definition
@@ -85,7 +86,7 @@ static struct control_reply signed_of(const struct job *job, struct signed_recor
     *out = (struct control_job){.job = job->name,
                                 .life = job->life,
                                 .version = job->row->active->version,
-                                .paused = job->is_paused,
+                                .paused = job->spec.is_paused,
                                 .definition = table_record_bytes(job->row->active),
                                 .conflicts = room ? room->conflicts : NULL,
                                 .pauses = room ? room->pauses : NULL};
@@ -103,8 +104,9 @@ static struct control_reply signed_of(const struct job *job, struct signed_recor
 // As its owner knows it, who was asked just now. NULL: none.
 static const char *trouble_at_owner(const struct api *api, const struct job *job)
 {
-    bool is_fresh = job->told_ms + ASK_PATIENCE_MS >= api->self->now_ms && job->tenure.role != TENURE_OWNER;
-    return is_fresh ? job->told_trouble : jobs_trouble(job);
+    bool is_fresh =
+        job->reported.received_ms + ASK_PATIENCE_MS >= api->self->now_ms && job->tenure.role != TENURE_OWNER;
+    return is_fresh ? job->reported.trouble : jobs_trouble(job);
 }
 
 struct api_job_state api_job_state(const struct api *api, const struct job *job)
@@ -116,8 +118,9 @@ struct api_job_state api_job_state(const struct api *api, const struct job *job)
     if (!trouble && told && strncmp(told, JOBS_DENIED, strlen(JOBS_DENIED)) == 0)
         trouble = told;
     return (struct api_job_state){.trouble = trouble,
-                                  .is_paused = job->is_paused || pause,
-                                  .needs_person = trouble || (jobs_went_wrong(&last) && !job->is_paused)};
+                                  .is_paused = job->spec.is_paused || pause,
+                                  .needs_person =
+                                      trouble || (jobs_went_wrong(&last) && !job->spec.is_paused)};
 }
 
 // What no reply has room for is cut off.
@@ -157,7 +160,7 @@ static void reply_job(struct api *api, uint64_t client, const struct job *job, s
     blackout_tell(job, api->self->wall_ms, blackout);
     word_job(api, job, &when, &where);
     out->paused = state.is_paused;
-    out->running = job->live > 0;
+    out->running = job->run_count > 0;
     out->owner = name_rank(api, &rank, keepers);
     out->keepers = keepers;
     out->keeper_count = rank.count;
@@ -279,7 +282,7 @@ void api_owner_reply(struct api *api, uint64_t client, const struct job *job, co
                                                .owner = name_rank(api, rank, keepers),
                                                .keepers = keepers,
                                                .keeper_count = rank->count,
-                                               .is_each = job->is_each}};
+                                               .is_each = job->spec.is_per_node}};
     answer_reply(api->answers, client, &reply);
 }
 

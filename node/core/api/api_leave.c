@@ -38,7 +38,8 @@ static bool may_move(struct api *api)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        if (job->row && job->tenure.role == TENURE_OWNER && !job->is_each && owner_is_another(api->jobs, job))
+        if (job->row && job->tenure.role == TENURE_OWNER && !job->spec.is_per_node &&
+            owner_is_another(api->jobs, job))
             return true;
     }
     return false;

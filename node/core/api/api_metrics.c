@@ -103,7 +103,7 @@ static void merge(struct api *api, struct answer_metering *metering, const struc
         standing->bad_ms = told->bad_ms;
         standing->status = (uint8_t)told->status;
     }
-    if (!job->is_each) {
+    if (!job->spec.is_per_node) {
         standing->good_ms = MAX_OF(standing->good_ms, told->good_ms);
         standing->failing_count = standing->bad_ms > standing->good_ms;
         return;
@@ -237,7 +237,7 @@ static void reply_standing(struct api *api, const struct answer *answer, const s
     const struct answer_standing *told =
         job->index < metering->standing_count ? &metering->standings[job->index] : NULL;
     struct control_reply reply = {.kind = CONTROL_REPLY_STANDING,
-                                  .is.standing = {.job = job->name, .paused = job->is_paused}};
+                                  .is.standing = {.job = job->name, .paused = job->spec.is_paused}};
     struct control_standing *out = &reply.is.standing;
     out->known = told && told->tag == tag_of(job);
     if (out->known) {

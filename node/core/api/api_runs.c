@@ -50,7 +50,8 @@ static void add_live(struct api *api, const struct answer *answer, struct histor
 static const struct job *find_job(const struct api *api, const struct history_due *due)
 {
     const struct job *job = jobs_find(api->jobs, due->job);
-    return job && job->row && job->life == due->life && job->schedule_version == due->key.schedule_version
+    return job && job->row && job->life == due->life &&
+                   job->spec.schedule_version == due->key.schedule_version
                ? job
                : NULL;
 }
@@ -59,7 +60,7 @@ static const struct job *find_job(const struct api *api, const struct history_du
 static const struct due *find_trigger(const void *api, const struct history_due *due)
 {
     const struct job *job = find_job(api, due);
-    return job && due->key.trigger < job->slot_count ? job->slots[due->key.trigger].compiled : NULL;
+    return job && due->key.trigger < job->trigger_count ? job->triggers[due->key.trigger].compiled : NULL;
 }
 
 // The distance of the due times of a stretch; 0 where they are not evenly spaced.
@@ -122,7 +123,7 @@ static const char *limit_reason(const struct history_due *due)
 static bool goes_on(const struct api *api, const struct history_due *whole, const struct history_run *run)
 {
     const struct job *job = jobs_find(api->jobs, whole->job);
-    if (!job || job->parts_kind != PARTS_ROLLING || whole->verdict != LEDGER_OPEN ||
+    if (!job || job->spec.fanout_kind != PARTS_ROLLING || whole->verdict != LEDGER_OPEN ||
         run->status == LEDGER_OK || !history_has_open_attempt(whole))
         return false;
     for (const struct history_due *part = whole + 1; part <= whole + whole->part_count; part++)
@@ -301,7 +302,7 @@ static bool can_be(const void *api, const struct history_due *due)
 {
     const struct job *job = due->key.trigger != OCCURRENCE_ORDER ? find_job(api, due) : NULL;
     bool is_for_any = node_id_is_zero(&due->key.target) || jobs_is_part(job, &due->key.target);
-    return !job || !hash_is_zero(&due->key.cause) || job->is_each != is_for_any;
+    return !job || !hash_is_zero(&due->key.cause) || job->spec.is_per_node != is_for_any;
 }
 
 void api_part_history(const struct api *api, struct answer *answer)
@@ -446,7 +447,7 @@ static size_t count_ended(struct api *api, const struct answer *answer)
 {
     const struct history *gather = &answer->gather;
     const struct job *job = gather->count ? jobs_find(api->jobs, gather->items[0].job) : NULL;
-    if (!job || !job->row || !job->is_each)
+    if (!job || !job->row || !job->spec.is_per_node)
         return gather->count && is_settled(api, &gather->items[0]);
     for (const struct history_due *due = gather->items; due < gather->items + gather->count; due++)
         if (!is_settled(api, due) && !fleet_is_gone(api->fleet, &due->key.target))

@@ -22,10 +22,10 @@ static void count_jobs(const struct api *api, struct control_status *status)
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
         status->jobs += job->row != NULL;
-        status->jobs_paused += job->is_paused;
+        status->jobs_paused += job->spec.is_paused;
         status->jobs_owned += job->tenure.role == TENURE_OWNER;
-        for (size_t k = 0; k < job->pending_count; k++)
-            status->queued += job->pending[k].cause == FRAME_QUEUED || job->pending[k].entry;
+        for (size_t k = 0; k < job->pending.count; k++)
+            status->queued += job->pending.items[k].cause == FRAME_QUEUED || job->pending.items[k].entry;
     }
     for (size_t i = 0; i < api->runs->count; i++)
         status->running += api->runs->items[i]->state == RUN_RUNNING;

@@ -61,8 +61,8 @@ static struct occurrence_id occurrence_of(const struct history_due *due)
 static struct control_why nearest(const struct job *job, int64_t at_ms)
 {
     struct control_why why = {0};
-    for (size_t i = 0; job && i < job->slot_count; i++) {
-        const struct due *trigger = job->slots[i].compiled;
+    for (size_t i = 0; job && i < job->trigger_count; i++) {
+        const struct due *trigger = job->triggers[i].compiled;
         int64_t due_ms, back_ms = 1000;
         if (!trigger)
             continue;
@@ -268,7 +268,7 @@ static void open_because(const struct api *api, const struct job *job, const str
         tell_stall(job->stall, "it lies ahead; ", text, size);
     else if (why->due_ms > api->self->wall_ms)
         snprintf(text, size, "it lies ahead");
-    else if (why->due_ms <= stamp_wall_ms(job->since))
+    else if (why->due_ms <= stamp_wall_ms(job->spec.since))
         snprintf(text, size, "the schedule began later than this");
     else if (job->stall)
         tell_stall(job->stall, "", text, size);
@@ -326,7 +326,7 @@ static bool is_involved(struct api *api, const struct answer *answer, const stru
         return false;
     owner_rank(api->jobs, job, NULL, 0, &rank);
     return node_id_equal(&job->tenure.promised.node, node) ||
-           (rank.count && node_id_equal(&rank.nodes[0], node)) || job->is_each;
+           (rank.count && node_id_equal(&rank.nodes[0], node)) || job->spec.is_per_node;
 }
 
 // A node that reads a record again may write the same line again.
@@ -403,7 +403,7 @@ static int64_t newest_ms(const struct api *api, const struct answer *answer, con
     int64_t told_ms = due ? MAX_OF(due->last_due_ms, history_time_ms(due)) : 0;
     const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
     const struct control_why why = nearest(definition ? job : NULL, api->self->wall_ms + 1);
-    if (why.before_ms > told_ms && why.before_ms > stamp_wall_ms(job->since))
+    if (why.before_ms > told_ms && why.before_ms > stamp_wall_ms(job->spec.since))
         return why.before_ms;
     return due ? history_time_ms(due) : api->self->wall_ms;
 }

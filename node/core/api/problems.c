@@ -169,7 +169,7 @@ static void find_ending(const struct api *api, const struct authority_log_operat
     if (left_ms < 0 || left_ms > PROBLEMS_TERM_MS)
         return;
     for (size_t k = 0; k < api->jobs->count; k++)
-        jobs += api->jobs->items[k]->row && node_id_equal(&api->jobs->items[k]->signer, &operator_->id);
+        jobs += api->jobs->items[k]->row && node_id_equal(&api->jobs->items[k]->spec.signer, &operator_->id);
     if (jobs)
         add_problem(
             found, about(CONTROL_OF_OPERATOR, operator_->name),
@@ -272,9 +272,9 @@ static void find_silent(const struct api *api, struct found *found)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        for (size_t k = 0; job->tenure.role == TENURE_TAKING && k < job->asked_count; k++) {
-            const char *name = fleet_node_name(api->fleet, &job->asked[k].id);
-            if (job->asked[k].answered || job->asked[k].tries < TAKEOVER_SILENT_TRIES)
+        for (size_t k = 0; job->tenure.role == TENURE_TAKING && k < job->takeover.peer_count; k++) {
+            const char *name = fleet_node_name(api->fleet, &job->takeover.peers[k].id);
+            if (job->takeover.peers[k].answered || job->takeover.peers[k].tries < TAKEOVER_SILENT_TRIES)
                 continue;
             add_problem(found, about(CONTROL_OF_NODE, name),
                         "node %.63s does not say what it knows of jobs, so they wait: restart its agent, or "
@@ -289,12 +289,13 @@ static void find_failures(const struct api *api, uint64_t asked_ms, struct found
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        bool is_told = job->told_ms >= asked_ms && jobs_went_wrong(&job->told);
-        bool is_own = job->tenure.role == TENURE_OWNER && jobs_went_wrong(&job->last);
-        if (!job->row || job->is_paused || jobs_complaint(api->jobs, job) || !(is_told || is_own))
+        bool is_told = job->reported.received_ms >= asked_ms && jobs_went_wrong(&job->reported.last);
+        bool is_own = job->tenure.role == TENURE_OWNER && jobs_went_wrong(&job->outcomes.last);
+        if (!job->row || job->spec.is_paused || jobs_complaint(api->jobs, job) || !(is_told || is_own))
             continue;
         const char *name = name_short_job(job->name);
-        const char *outcome = ledger_status_text(is_own ? job->last.status : job->told.status);
+        const char *outcome =
+            ledger_status_text(is_own ? job->outcomes.last.status : job->reported.last.status);
         const char *channel = definition_channel_name(job->name);
         if (channel)
             add_problem(found, about_job(job), "channel %s cannot send: %s; `katydid notify test %s`",
@@ -311,8 +312,9 @@ static void find_complaints(const struct api *api, uint64_t asked_ms, struct fou
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
         const char *problem = jobs_complaint(api->jobs, job), *name = name_short_job(job->name);
-        bool is_told = !problem && job->row && job->told_ms >= asked_ms; // and may be a lie, with its advice
-        problem = is_told ? job->told_trouble : problem;
+        bool is_told = !problem && job->row &&
+                       job->reported.received_ms >= asked_ms; // and may be a lie, with its advice
+        problem = is_told ? job->reported.trouble : problem;
         if (!problem)
             continue;
         snprintf(reason, sizeof reason, "%s%s", is_told ? "another node says: " : "", problem);

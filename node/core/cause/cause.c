@@ -49,7 +49,7 @@ enum frame_cause cause_kind(const struct causes *causes, const struct job *job, 
 struct known_key cause_key(const struct causes *causes, const struct job *job, uint16_t trigger,
                            const struct hash *cause)
 {
-    return (struct known_key){.schedule_version = job->schedule_version,
+    return (struct known_key){.schedule_version = job->spec.schedule_version,
                               .trigger = trigger,
                               .target = jobs_target(causes->jobs, job),
                               .cause = *cause};
@@ -132,6 +132,6 @@ void cause_tell(const struct causes *causes, const struct job *job, const struct
 bool cause_is_of(const struct job *job, const struct known_due *due, uint16_t trigger)
 {
     return known_has_happened(&due->key) && due->key.trigger == trigger &&
-           due->key.schedule_version == job->schedule_version && due->attempt_count > 0 &&
+           due->key.schedule_version == job->spec.schedule_version && due->attempt_count > 0 &&
            !jobs_is_part(job, &due->key.target);
 }

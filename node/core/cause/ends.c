@@ -68,7 +68,8 @@ void ends_renew_followers(struct causes *causes)
     clear_followers(ends);
     for (size_t i = 0; i < causes->jobs->count; i++) {
         struct job *job = causes->jobs->items[i];
-        const struct definition *definition = job->follows ? jobs_definition(causes->jobs, job) : NULL;
+        const struct definition *definition =
+            job->spec.has_dependencies ? jobs_definition(causes->jobs, job) : NULL;
         for (size_t k = 0; definition && k < definition->trigger_count; k++)
             if (definition->triggers[k].kind == DEFINITION_AFTER)
                 add_follower(ends, job, &definition->triggers[k]);
@@ -78,7 +79,7 @@ void ends_renew_followers(struct causes *causes)
 static bool is_hook(const struct causes *causes, const char *name)
 {
     const struct job *job = jobs_find(causes->jobs, name);
-    return job && job->row && job->is_hook;
+    return job && job->row && job->spec.is_hook;
 }
 
 static bool is_wanted(const struct ends_follower *follower, const char *job, bool is_of_hook,
@@ -222,7 +223,7 @@ static void add_holders_of(struct causes *causes, const struct job *job, struct 
     for (size_t i = 0; i < count; i++)
         add_holder(holders, &keepers[i]);
     for (const struct directory_node *node = NULL;
-         job->is_each && (node = directory_next(&causes->self->directory, node));)
+         job->spec.is_per_node && (node = directory_next(&causes->self->directory, node));)
         if (!node->is_revoked && fleet_is_counted(causes->fleet, &node->id) &&
             jobs_runs_on(causes->jobs, job, &node->id) && !node_id_equal(&node->id, &causes->self->id))
             add_holder(holders, &node->id);

@@ -33,9 +33,9 @@ void health_deinit(struct health *health)
 void health_follow(struct causes *causes, struct job *job, bool is_channel)
 {
     struct health *health = &causes->health;
-    if (job->is_channel == is_channel)
+    if (job->health.is_channel == is_channel)
         return;
-    job->is_channel = is_channel;
+    job->health.is_channel = is_channel;
     job->health.is_asked = job->health.is_read = false; // of a channel more is read
     for (size_t i = health->channel_count; i-- > 0;)
         if (health->channels[i] == job)
@@ -44,11 +44,16 @@ void health_follow(struct causes *causes, struct job *job, bool is_channel)
         *APPEND(health->channels, health->channel_count, health->channel_capacity) = job;
 }
 
+void health_reset_job(struct job *job)
+{
+    job->health = (struct job_health){.is_channel = job->health.is_channel};
+}
+
 // --- as seen here ---
 
 void health_note_bad(struct job *job, enum ledger_status status, int64_t due_ms)
 {
-    struct jobs_health *health = &job->health;
+    struct job_health *health = &job->health;
     bool was_bad = health->bad_ms > health->good_ms, is_same = was_bad && health->status == status;
     if (due_ms <= 0 || due_ms < health->bad_ms || (due_ms == health->bad_ms && status <= health->status) ||
         (is_same && status == LEDGER_BLOCKED))
@@ -60,7 +65,7 @@ void health_note_bad(struct job *job, enum ledger_status status, int64_t due_ms)
     health->status = (uint8_t)status;
 }
 
-static void note_good(struct jobs_health *health, int64_t due_ms)
+static void note_good(struct job_health *health, int64_t due_ms)
 {
     health->is_unsaid |= health->bad_ms > health->good_ms && due_ms >= health->bad_ms;
     health->good_ms = MAX_OF(health->good_ms, due_ms);
@@ -83,7 +88,7 @@ static int64_t time_of(const struct event_row *row)
 // Parts are tried again, their whole is not.
 static bool is_tried_again(const struct causes *causes, const struct job *job, const struct event_row *row)
 {
-    return row->kind == EVENT_ROW_RESULT && !job->parts_kind &&
+    return row->kind == EVENT_ROW_RESULT && !job->spec.fanout_kind &&
            retry_is_wanted(jobs_definition(causes->jobs, job), MAX_OF(row->is.result.attempt, 1U),
                            row->is.result.status, row->is.result.ended_ms);
 }
@@ -138,7 +143,7 @@ void health_hear(struct causes *causes, const struct node_id *from, const struct
         (said->bad_ms && !jobs_went_wrong(&last)))
         return;
     const struct health_report report = {.subject = news_subject(job->name, job->life),
-                                         .from = job->is_each ? *from : (struct node_id){{0}},
+                                         .from = job->spec.is_per_node ? *from : (struct node_id){{0}},
                                          .said = *said,
                                          .heard_ms = causes->self->now_ms};
     size_t at;

@@ -56,6 +56,7 @@ struct health {
 
 void health_deinit(struct health *health);
 void health_follow(struct causes *causes, struct job *job, bool is_channel); // its definition came or went
+void health_reset_job(struct job *job); // for a new incarnation: forgets past failures and successes
 
 void health_note(struct causes *causes, const struct event_row *row); // a result or verdict
 // What was due then went wrong so, though no record says it yet.

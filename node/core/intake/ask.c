@@ -77,7 +77,7 @@ static bool may_know_more(const struct intake *intake, const char *name, const s
     const struct members_node *member = gossip_find(intake->fleet->gossip, id);
     if (!member)
         return false;
-    return !job || !job->row || job->is_each ||
+    return !job || !job->row || job->spec.is_per_node ||
            (owner_may_keep(intake->jobs, job, id) && !has_only_copies(intake, job, member));
 }
 
@@ -86,7 +86,7 @@ static bool find_owner(struct intake *intake, const struct answer *answer, struc
 {
     struct owner_rank rank;
     const struct job *job = answer->kind == CONTROL_JOB ? jobs_find(intake->jobs, answer->job) : NULL;
-    if (!job || job->is_each)
+    if (!job || job->spec.is_per_node)
         return false;
     owner_rank(intake->jobs, job, NULL, 0, &rank);
     *ret_owner = rank.count ? rank.nodes[0] : intake->self->id;
@@ -144,7 +144,7 @@ static size_t ask_others(struct intake *intake, struct answer *answer, const str
     memcpy(ask.run_prefix, query->run_prefix, sizeof ask.run_prefix);
     const struct job *job = answer->keepers ? jobs_find(intake->jobs, answer->job) : NULL;
     struct owner_rank keepers = {0};
-    if (job && job->row && !job->is_each)
+    if (job && job->row && !job->spec.is_per_node)
         owner_rank(intake->jobs, job, NULL, 0, &keepers);
     return ask_all(intake, answer, &ask, keepers.nodes, keepers.count);
 }
@@ -182,7 +182,7 @@ size_t ask_look(struct intake *intake, struct answer *answer, const struct job *
                 const struct node_id *nodes, size_t count)
 {
     struct message_ask ask = {
-        .number = answer->query, .kind = MESSAGE_ASK_LATEST, .cause = job->definition_id};
+        .number = answer->query, .kind = MESSAGE_ASK_LATEST, .cause = job->spec.definition_id};
     const struct bytes definition = table_record_bytes(job->row->active);
     struct buffer body = {0};
     assert(count > 0); // else all would be asked
@@ -229,7 +229,7 @@ enum { TROUBLE_ROOM = 256 };
 // What the asker cannot see for itself: it may run a later version.
 static const char *trouble_of(const struct intake *intake, const struct job *job, char room[TROUBLE_ROOM])
 {
-    const struct definition *definition = job->is_denied ? jobs_definition(intake->jobs, job) : NULL;
+    const struct definition *definition = job->spec.is_denied ? jobs_definition(intake->jobs, job) : NULL;
     const char *need = definition ? definition_find_unmet_need(definition) : NULL;
     if (!need)
         return jobs_trouble(job);
@@ -249,12 +249,14 @@ static void tell_latest(struct intake *intake, const struct node_id *to, const s
         const struct job *job = intake->jobs->items[i];
         char room[TROUBLE_ROOM];
         const char *trouble = trouble_of(intake, job, room);
-        bool is_news = trouble || (ask->failed ? jobs_went_wrong(&job->last) : job->last.due_ms != 0);
+        bool is_news =
+            trouble || (ask->failed ? jobs_went_wrong(&job->outcomes.last) : job->outcomes.last.due_ms != 0);
         if (job->tenure.role != TENURE_OWNER || !is_news || (ask->job[0] && strcmp(ask->job, job->name) != 0))
             continue;
         struct message_latest *one = &latest[told.latest_count++];
-        *one = (struct message_latest){
-            .due_ms = job->last.due_ms, .status = job->last.status, .trouble = trouble ? trouble : ""};
+        *one = (struct message_latest){.due_ms = job->outcomes.last.due_ms,
+                                       .status = job->outcomes.last.status,
+                                       .trouble = trouble ? trouble : ""};
         snprintf(one->job, sizeof one->job, "%s", job->name);
         if (told.latest_count < ASK_LATEST_COUNT && !trouble) // a message has room for one trouble
             continue;
@@ -276,13 +278,13 @@ static void tell_look(struct intake *intake, const struct node_id *to, const str
                                           .attempt = 1,
                                           .member.node = *to,
                                           .generation = ask->number}};
-    if (!intake->self->is_ready || !job || !job->row || job->is_paused ||
-        !hash_equal(&job->definition_id, &ask->cause) ||
+    if (!intake->self->is_ready || !job || !job->row || job->spec.is_paused ||
+        !hash_equal(&job->spec.definition_id, &ask->cause) ||
         !jobs_runs_on(intake->jobs, job, &intake->self->id)) {
         ask_looked(intake, &frame);
         return;
     }
-    runner_feed_record(intake->self, &job->definition_id);
+    runner_feed_record(intake->self, &job->spec.definition_id);
     outbox_frame(&intake->self->outbox, &frame);
 }
 

@@ -291,12 +291,12 @@ void clock_begin(struct intake *intake)
     clock->certain_ms = MAX_OF(clock->old_stored_ms - CLOCK_BACK_MS, 0);
     for (size_t i = 0; i < intake->jobs->count; i++) {
         struct job *job = intake->jobs->items[i];
-        for (size_t k = 0; k < job->slot_count; k++) {
-            struct jobs_slot *slot = &job->slots[k];
-            slot->certain_ms = slot->decided_ms;
-            slot->decided_ms = MAX_OF(slot->decided_ms, stamp_wall_ms(job->since));
-            clock->written_ms = MAX_OF(clock->written_ms, slot->decided_ms);
-            clock->certain_ms = MAX_OF(clock->certain_ms, slot->certain_ms - CLOCK_BACK_MS);
+        for (size_t k = 0; k < job->trigger_count; k++) {
+            struct trigger_state *slot = &job->triggers[k];
+            cursor_mark_loaded(&slot->cursor);
+            cursor_merge(&slot->cursor, stamp_wall_ms(job->spec.since));
+            clock->written_ms = MAX_OF(clock->written_ms, slot->cursor.decided_ms);
+            clock->certain_ms = MAX_OF(clock->certain_ms, slot->cursor.loaded_ms - CLOCK_BACK_MS);
         }
     }
     clock->set_ms = clock->aged_ms = intake->self->now_ms;
@@ -315,10 +315,10 @@ static bool has_claims_ahead(const struct intake *intake, const struct known *kn
 static bool is_ahead(const struct intake *intake, const struct job *job)
 {
     int64_t back_ms = intake->self->wall_ms + CLOCK_BACK_MS,
-            most_ms = MAX_OF(stamp_wall_ms(job->since), back_ms);
+            most_ms = MAX_OF(stamp_wall_ms(job->spec.since), back_ms);
     bool is_ahead = has_claims_ahead(intake, &job->known, back_ms);
-    for (size_t i = 0; i < job->slot_count; i++)
-        is_ahead |= job->slots[i].decided_ms > most_ms;
+    for (size_t i = 0; i < job->trigger_count; i++)
+        is_ahead |= job->triggers[i].cursor.decided_ms > most_ms;
     return is_ahead;
 }
 
@@ -349,22 +349,22 @@ void clock_follow(struct intake *intake)
 // Up to where a trigger was decided before time went wrong. Where that is not known any more, so far back
 // that the next process still learns from the disk what was done since; and before the verdict that led into
 // the false time, for this time may be false as well.
-static int64_t certain_ms(const struct intake *intake, const struct jobs_slot *slot)
+static int64_t certain_ms(const struct intake *intake, const struct trigger_state *slot)
 {
     int64_t learnt_ms = intake->self->wall_ms - CLOCK_LEARNT_MS;
-    if (slot->certain_ms <= intake->self->wall_ms)
-        return slot->certain_ms;
-    return slot->judged_ms ? MIN_OF(slot->judged_ms - 1, learnt_ms) : learnt_ms;
+    if (slot->cursor.loaded_ms <= intake->self->wall_ms)
+        return slot->cursor.loaded_ms;
+    return slot->cursor.first_skip_ms ? MIN_OF(slot->cursor.first_skip_ms - 1, learnt_ms) : learnt_ms;
 }
 
 // The cursors that were undone had taken the place of those before them.
 static void write_cursors(struct intake *intake, const struct job *job)
 {
-    for (size_t i = 0; i < job->slot_count; i++) {
-        const struct jobs_slot *slot = &job->slots[i];
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        const struct trigger_state *slot = &job->triggers[i];
         const struct ledger_cursor cursor =
             jobs_cursor(intake->jobs, job, slot->trigger, certain_ms(intake, slot));
-        if (slot->decided_ms > intake->self->wall_ms && cursor.decided_ms > 0)
+        if (slot->cursor.decided_ms > intake->self->wall_ms && cursor.decided_ms > 0)
             ledger_writer_cursor(intake->ledger, &cursor);
     }
 }

@@ -24,6 +24,7 @@
 #include "node/core/ownership/takeover.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger.h"
+#include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce.h"
 #include "node/core/run/runs.h"
 #include "node/core/schedule/schedule.h"
@@ -50,13 +51,13 @@ static uint32_t block_step_ms(const struct definition_trigger *trigger)
     return is_dense ? (uint32_t)trigger->period_ms : 0;
 }
 
-static void compile(struct job *job, const struct definition *definition, struct jobs_slot *slot,
+static void compile(struct job *job, const struct definition *definition, struct trigger_state *slot,
                     const struct zone *zone)
 {
     struct trigger_error error;
     struct definition begun = *definition;
     const struct definition_trigger *trigger = &definition->triggers[slot->trigger];
-    begun.since = job->since;
+    begun.since = job->spec.since;
     slot->block_step_ms = block_step_ms(trigger);
     slot->end_period_ms = trigger->from_end ? (int64_t)trigger->period_ms : 0;
     int outcome = due_open(&begun, slot->trigger, zone, &slot->compiled, &error);
@@ -73,19 +74,19 @@ static void compile_all(struct intake *intake, struct job *job)
     const char *problem;
     const struct zone *zone = zones_find(intake->self, definition->zone, &problem);
     jobs_clear_problem(job);
-    for (size_t i = 0; i < job->slot_count; i++)
-        jobs_clear_slot(&job->slots[i]);
+    for (size_t i = 0; i < job->trigger_count; i++)
+        jobs_clear_trigger(&job->triggers[i]);
     if (!zone && !due_needs_zone(definition))
         zone = zone_utc();
     if (!zone && !*problem) {
         jobs_set_problem(job, JOBS_WAITING " for its time zone");
-        if (!job->zone_wanted_ms)
-            job->zone_wanted_ms = intake->self->now_ms;
+        if (!job->spec.zone_requested_ms)
+            job->spec.zone_requested_ms = intake->self->now_ms;
         return;
     }
-    job->zone_wanted_ms = 0;
-    for (size_t i = 0; zone && i < job->slot_count && !job->problem; i++)
-        compile(job, definition, &job->slots[i], zone);
+    job->spec.zone_requested_ms = 0;
+    for (size_t i = 0; zone && i < job->trigger_count && !job->problem; i++)
+        compile(job, definition, &job->triggers[i], zone);
 }
 
 static bool is_ahead(const struct intake *intake, uint64_t since)
@@ -105,7 +106,7 @@ static uint64_t begins(const struct intake *intake, uint64_t signed_since)
 static int64_t own_begin_ms(const struct intake *intake, const struct job *job)
 {
     const struct directory_node *self = directory_find(&intake->self->directory, &intake->self->id);
-    int64_t joined_ms = job->is_each && self ? directory_node_joined_ms(self) : 0;
+    int64_t joined_ms = job->spec.is_per_node && self ? directory_node_joined_ms(self) : 0;
     return joined_ms > intake->self->wall_ms + CLOCK_AHEAD_MS ? 0 : MIN_OF(joined_ms, intake->self->wall_ms);
 }
 
@@ -114,14 +115,15 @@ static int64_t own_begin_ms(const struct intake *intake, const struct job *job)
 static void slots_rebuild(const struct intake *intake, struct job *job, const struct definition *definition)
 {
     int64_t decided_ms =
-        intake->self->is_ready || !is_ahead(intake, job->since) ? stamp_wall_ms(job->since) : 0;
+        intake->self->is_ready || !is_ahead(intake, job->spec.since) ? stamp_wall_ms(job->spec.since) : 0;
     decided_ms = MAX_OF(decided_ms, own_begin_ms(intake, job));
-    jobs_free_slots(job);
-    job->slot_count = definition->trigger_count;
-    job->slots = base_alloc(job->slot_count, sizeof *job->slots);
-    for (size_t i = 0; i < job->slot_count; i++) {
-        job->slots[i].trigger = (uint16_t)i;
-        job->slots[i].decided_ms = job->slots[i].written_ms = decided_ms;
+    jobs_free_triggers(job);
+    job->trigger_count = definition->trigger_count;
+    job->triggers = base_alloc(job->trigger_count, sizeof *job->triggers);
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        job->triggers[i].trigger = (uint16_t)i;
+        cursor_reset(&job->triggers[i].cursor, decided_ms);
+        cursor_mark_written(&job->triggers[i].cursor);
     }
 }
 
@@ -133,13 +135,13 @@ static bool cannot_be_counted(const struct definition *definition)
 
 static bool is_postdated(const struct intake *intake, const struct job *job)
 {
-    return permission_is_postdated(&intake->self->authority, &job->signer, intake->self->wall_ms) &&
+    return permission_is_postdated(&intake->self->authority, &job->spec.signer, intake->self->wall_ms) &&
            clock_is_sure(intake->self);
 }
 
 static bool is_outside_term(const struct intake *intake, const struct job *job)
 {
-    return permission_has_ended(&intake->self->authority, &job->signer, intake->self->wall_ms) ||
+    return permission_has_ended(&intake->self->authority, &job->spec.signer, intake->self->wall_ms) ||
            is_postdated(intake, job);
 }
 
@@ -147,7 +149,7 @@ static bool is_outside_term(const struct intake *intake, const struct job *job)
 static void judge_signer(const struct intake *intake, struct job *job)
 {
     const struct authority_log_operator *signer =
-        authority_log_find_operator(&intake->self->authority, &job->signer);
+        authority_log_find_operator(&intake->self->authority, &job->spec.signer);
     enum permission permission = table_job_permission(job->row);
     if (permission == PERMISSION_REVOKED)
         jobs_set_problem(job, "denied: signer revoked; `katydid key revoke %s --adopt` takes it over",
@@ -163,9 +165,9 @@ static void judge_signer(const struct intake *intake, struct job *job)
 static void judge(const struct intake *intake, struct job *job)
 {
     const struct definition *definition = jobs_definition(intake->jobs, job);
-    job->is_denied = true;
-    job->is_over = is_outside_term(intake, job);
-    if (!table_job_is_runnable(job->row) || job->is_over)
+    job->spec.is_denied = true;
+    job->spec.is_signer_expired = is_outside_term(intake, job);
+    if (!table_job_is_runnable(job->row) || job->spec.is_signer_expired)
         judge_signer(intake, job);
     else if (definition_find_unmet_need(definition))
         jobs_set_problem(job, "denied: it needs %.60s, which this version has not",
@@ -175,7 +177,7 @@ static void judge(const struct intake *intake, struct job *job)
     else if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
         jobs_set_problem(job, "denied: it needs at-most-once, which this version has not");
     else
-        job->is_denied = false;
+        job->spec.is_denied = false;
 }
 
 static bool needs_clock(const struct definition *definition)
@@ -191,28 +193,17 @@ static bool needs_clock(const struct definition *definition)
 static void follow_ends(struct intake *intake, struct job *job, const struct definition *definition)
 {
     bool follows = definition && due_count_kind(definition, DEFINITION_AFTER);
-    intake->causes->ends.is_stale |= follows || job->follows;
-    job->follows = follows;
-    job->is_hook = definition && upstream_is_hook(definition);
+    intake->causes->ends.is_stale |= follows || job->spec.has_dependencies;
+    job->spec.has_dependencies = follows;
+    job->spec.is_hook = definition && upstream_is_hook(definition);
     health_follow(intake->causes, job, definition && due_count_kind(definition, DEFINITION_NEWS));
-}
-
-// What runs of the life before holds nothing up here. But a life comes back when whoever ended it is revoked.
-static uint32_t count_live(const struct runs *runs, const struct job *job)
-{
-    uint32_t count = 0;
-    for (size_t i = 0; i < runs->count; i++) {
-        const struct run *run = runs->items[i];
-        count += run->life == job->life && strcmp(run->job, job->name) == 0;
-    }
-    return count;
 }
 
 // Every node owns a job that runs on all, without a take; of any other there is one owner. Neither tenure is
 // good for the other kind.
 static void follow_spread(struct intake *intake, struct job *job, const struct definition *definition)
 {
-    if (!job->row || job->is_each == (definition->spread == DEFINITION_SPREAD_ALL))
+    if (!job->row || job->spec.is_per_node == (definition->spread == DEFINITION_SPREAD_ALL))
         return;
     schedule_abandon(intake->schedule, job, "the schedule was changed after it was claimed");
     takeover_drop(intake->takeovers, job);
@@ -222,46 +213,46 @@ static void follow_definition(struct intake *intake, struct job *job, struct tab
 {
     const struct definition *definition = table_definition(&intake->self->table, row);
     bool is_new_life = job->life != row->life;
-    bool is_new_schedule = is_new_life || !job->row || job->schedule_version != definition->schedule_version;
-    bool is_new = is_new_schedule || !hash_equal(&job->definition_id, &row->active->id.hash);
-    bool was_anywhere = job->is_anywhere;
+    bool is_new_schedule =
+        is_new_life || !job->row || job->spec.schedule_version != definition->schedule_version;
+    bool is_new = is_new_schedule || !hash_equal(&job->spec.definition_id, &row->active->id.hash);
+    bool was_anywhere = job->spec.runs_anywhere;
     if (is_new_life) {
         coalesce_write_job(intake->runs, job->name);
         known_deinit(&job->known);
         jobs_clear_pending(intake->jobs, job);
-        job->estimate = (struct estimate){0};
-        job->awaits_boot = false;
-        job->ends_seen = 0;
-        job->health = (struct jobs_health){0};
+        ledger_writer_reset_job(job);
+        triggers_reset_job(job);
+        health_reset_job(job);
         job->life = row->life;
-        job->live = count_live(intake->runs, job);
+        runs_recount(intake->runs, job);
         takeover_remember(intake->takeovers, job);
     }
     follow_spread(intake, job, definition);
     if (is_new) // what waits comes again, with the priority and the demand that it has now
         jobs_leave_queue_all(intake->jobs, job);
     job->row = row;
-    job->definition_id = row->active->id.hash;
-    job->signer = table_record_signer(row->active);
-    job->schedule_version = definition->schedule_version;
-    job->waits = due_count_calendars(definition) < definition->trigger_count;
+    job->spec.definition_id = row->active->id.hash;
+    job->spec.signer = table_record_signer(row->active);
+    job->spec.schedule_version = definition->schedule_version;
+    job->spec.has_event_trigger = due_count_calendars(definition) < definition->trigger_count;
     follow_ends(intake, job, definition);
-    job->needs_clock = needs_clock(definition);
-    job->zone_tag = jobs_zone_tag(definition);
-    job->max_clock_error_ms = definition->max_clock_error_ms;
-    job->can_pause_itself = definition->pause_after != 0;
-    job->is_each = definition->spread == DEFINITION_SPREAD_ALL;
-    job->parts_kind = (uint8_t)definition->parts.kind;
-    job->is_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count;
+    job->spec.needs_clock = needs_clock(definition);
+    job->spec.zone_tag = jobs_zone_tag(definition);
+    job->spec.max_clock_error_ms = definition->max_clock_error_ms;
+    job->spec.has_circuit_breaker = definition->pause_after != 0;
+    job->spec.is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
+    job->spec.fanout_kind = (uint8_t)definition->parts.kind;
+    job->spec.runs_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count;
     if (is_new_schedule) {
-        job->signed_since = definition->since;
-        job->since = begins(intake, definition->since);
+        job->spec.signed_since = definition->since;
+        job->spec.since = begins(intake, definition->since);
         slots_rebuild(intake, job, definition);
     }
-    if (is_new || job->is_denied) // the problem of a job that was denied may be gone
+    if (is_new || job->spec.is_denied) // the problem of a job that was denied may be gone
         compile_all(intake, job);
     judge(intake, job);
-    if (is_new_life || (is_new && !(was_anywhere && job->is_anywhere)))
+    if (is_new_life || (is_new && !(was_anywhere && job->spec.runs_anywhere)))
         anti_entropy_look_again(intake->ledger);
 }
 
@@ -271,7 +262,7 @@ static void follow_deletion(struct intake *intake, struct job *job)
     takeover_forget(intake->takeovers, job);
     follow_ends(intake, job, NULL);
     coalesce_write_job(intake->runs, job->name);
-    jobs_free_slots(job);
+    jobs_free_triggers(job);
     schedule_abandon(intake->schedule, job, "the job was deleted");
     tenure_end(&job->tenure);
     schedule_job(intake->schedule, job);
@@ -283,7 +274,7 @@ static int64_t schedule_end_ms(const struct intake *intake, const struct job *jo
 {
     if (row->active && row->life == job->life) {
         const struct definition *definition = table_definition(&intake->self->table, row);
-        bool goes_on = definition->schedule_version == job->schedule_version;
+        bool goes_on = definition->schedule_version == job->spec.schedule_version;
         return goes_on ? INT64_MAX : MIN_OF(stamp_wall_ms(definition->since), intake->self->wall_ms);
     }
     for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
@@ -311,7 +302,7 @@ void jobs_follow(struct intake *intake, struct table_job *row)
     }
     follow_definition(intake, job, row);
     strays_follow(intake->schedule, job);
-    job->is_paused = table_job_is_paused(row, intake->self->wall_ms);
+    job->spec.is_paused = table_job_is_paused(row, intake->self->wall_ms);
     stall_follow(intake->schedule, job);
     triggers_offer(intake->schedule, job);
     if (intake->self->is_ready)
@@ -320,20 +311,20 @@ void jobs_follow(struct intake *intake, struct table_job *row)
 
 void jobs_tick(struct intake *intake, struct job *job)
 {
-    if (job->row && job->is_over != is_outside_term(intake, job))
+    if (job->row && job->spec.is_signer_expired != is_outside_term(intake, job))
         jobs_follow(intake, job->row);
 }
 
 static void begin_at(struct intake *intake, struct job *job, uint64_t since)
 {
     int64_t since_ms = stamp_wall_ms(since);
-    bool is_early = since != job->signed_since;
-    for (size_t i = 0; i < job->slot_count; i++) {
-        struct jobs_slot *slot = &job->slots[i];
-        slot->decided_ms =
-            is_early && slot->certain_ms ? slot->certain_ms : MAX_OF(slot->certain_ms, since_ms);
+    bool is_early = since != job->spec.signed_since;
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        struct cursor *cursor = &job->triggers[i].cursor;
+        cursor_reset(cursor,
+                     is_early && cursor->loaded_ms ? cursor->loaded_ms : MAX_OF(cursor->loaded_ms, since_ms));
     }
-    job->since = since;
+    job->spec.since = since;
     compile_all(intake, job);
     judge(intake, job);
     stall_follow(intake->schedule, job);
@@ -347,9 +338,9 @@ void jobs_follow_time(struct intake *intake)
         if (!job->row)
             continue;
         known_correct(&job->known, intake->self->wall_ms);
-        bool is_early = job->since != job->signed_since;
-        if (is_early != is_ahead(intake, job->signed_since))
-            begin_at(intake, job, begins(intake, job->signed_since));
+        bool is_early = job->spec.since != job->spec.signed_since;
+        if (is_early != is_ahead(intake, job->spec.signed_since))
+            begin_at(intake, job, begins(intake, job->spec.signed_since));
         else
             schedule_job(intake->schedule, job);
     }

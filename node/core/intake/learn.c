@@ -33,11 +33,11 @@
 static bool is_mine(const struct intake *intake, const struct job *job, const struct ledger_occurrence *of,
                     const struct node_id *signer)
 {
-    bool is_current = of->schedule_version == job->schedule_version || of->trigger == OCCURRENCE_ORDER;
+    bool is_current = of->schedule_version == job->spec.schedule_version || of->trigger == OCCURRENCE_ORDER;
     bool is_of_one =
         node_id_equal(&of->target, &intake->self->id) && node_id_equal(signer, &intake->self->id);
     bool is_of_any = node_id_is_zero(&of->target) || jobs_is_part(job, &of->target);
-    return is_current ? (job->is_each ? is_of_one : is_of_any) : is_of_one || is_of_any;
+    return is_current ? (job->spec.is_per_node ? is_of_one : is_of_any) : is_of_one || is_of_any;
 }
 
 // The job an item is about, when it concerns this node.
@@ -95,10 +95,10 @@ static bool is_due(const struct job *job, const struct ledger_claim *claim)
 {
     const struct ledger_occurrence *of = &claim->occurrence;
     int64_t due_ms;
-    if (!hash_is_zero(&of->cause) || of->schedule_version != job->schedule_version ||
-        of->trigger >= job->slot_count || !job->slots[of->trigger].compiled)
-        return claim->count == 1 || of->schedule_version != job->schedule_version;
-    const struct jobs_slot *slot = &job->slots[of->trigger];
+    if (!hash_is_zero(&of->cause) || of->schedule_version != job->spec.schedule_version ||
+        of->trigger >= job->trigger_count || !job->triggers[of->trigger].compiled)
+        return claim->count == 1 || of->schedule_version != job->spec.schedule_version;
+    const struct trigger_state *slot = &job->triggers[of->trigger];
     return (claim->count == 1 || claim->step_ms == slot->block_step_ms) &&
            due_next(slot->compiled, of->due_ms - 1, &due_ms) && due_ms == of->due_ms;
 }
@@ -123,7 +123,8 @@ static bool names_its_run(const struct ledger_claim *claim)
 // Who claims does so under an epoch of its own; for another executor one due time at a time.
 static bool is_honest(const struct job *job, const struct ledger_claim *claim, const struct node_id *signer)
 {
-    bool is_for_one = node_id_equal(&claim->executor, signer) || (claim->count == 1 && !job->is_each);
+    bool is_for_one =
+        node_id_equal(&claim->executor, signer) || (claim->count == 1 && !job->spec.is_per_node);
     return claim->epoch.number && node_id_equal(&claim->epoch.node, signer) && is_for_one &&
            is_in_time(claim) && is_due(job, claim) && names_its_run(claim);
 }
@@ -132,7 +133,7 @@ static bool has_room(struct intake *intake, const struct job *job, const struct 
                      uint32_t count)
 {
     size_t room = intake->jobs->known_count > LEARN_MANY_COUNT ? LEARN_OF_ONE_FEW : LEARN_OF_ONE_MAX;
-    room += job->parts_kind ? 2 * PARTS_COUNT_MAX : 0;
+    room += job->spec.fanout_kind ? 2 * PARTS_COUNT_MAX : 0;
     if (!is_self(intake, signer) && known_count_of(&job->known, signer) + count > room)
         return false;
     intake->jobs->known_count += count; // counted anew each second
@@ -176,12 +177,12 @@ static uint32_t claimed_count(const struct intake *intake, const struct job *job
 
 // --- what it teaches ---
 
-static bool follows(const struct job *job, const struct jobs_slot *slot, int64_t first_ms)
+static bool follows(const struct job *job, const struct trigger_state *slot, int64_t first_ms)
 {
     int64_t next_ms;
     if (!slot->compiled) // while its time zone is not here, nobody can tell what lies in between
-        return slot->end_period_ms || !job->zone_tag;
-    return !due_next(slot->compiled, slot->decided_ms, &next_ms) || next_ms >= first_ms;
+        return slot->end_period_ms || !job->spec.zone_tag;
+    return !due_next(slot->compiled, slot->cursor.decided_ms, &next_ms) || next_ms >= first_ms;
 }
 
 // Whoever holds the job speaks for all that was due before as well, and so does what this node has on its
@@ -203,11 +204,11 @@ static bool is_long_after(const struct event_row *row)
     return row_written_ms(row) - CLOCK_BACK_MS > row_last_due_ms(row);
 }
 
-static struct jobs_slot *slot_of(struct job *job, const struct ledger_occurrence *of)
+static struct trigger_state *slot_of(struct job *job, const struct ledger_occurrence *of)
 {
-    bool is_current = of->trigger < job->slot_count && of->schedule_version == job->schedule_version;
+    bool is_current = of->trigger < job->trigger_count && of->schedule_version == job->spec.schedule_version;
     return is_current && hash_is_zero(&of->cause) && !jobs_is_part(job, &of->target)
-               ? &job->slots[of->trigger]
+               ? &job->triggers[of->trigger]
                : NULL;
 }
 
@@ -215,11 +216,11 @@ static struct jobs_slot *slot_of(struct job *job, const struct ledger_occurrence
 static void raise_cursor(const struct intake *intake, struct job *job, const struct ledger_occurrence *of,
                          int64_t decided_ms, bool is_for_all)
 {
-    struct jobs_slot *slot = slot_of(job, of);
+    struct trigger_state *slot = slot_of(job, of);
     if (!slot || job->tenure.role == TENURE_OWNER || (intake->self->is_ready && !is_near(intake, decided_ms)))
         return;
     if (is_for_all || follows(job, slot, of->due_ms))
-        slot->decided_ms = MAX_OF(slot->decided_ms, decided_ms);
+        cursor_merge(&slot->cursor, decided_ms);
 }
 
 // What a clock far ahead has dated was written by now at the latest: starts and retries count from it.
@@ -288,10 +289,10 @@ static void verdict(struct intake *intake, struct job *job, const struct event_r
     ledger_writer_note_verdict(job, verdict);
     correct_times(intake, job, verdict->at_ms);
     const struct ledger_occurrence *of = &verdict->occurrence;
-    struct jobs_slot *slot = slot_of(job, of);
+    struct trigger_state *slot = slot_of(job, of);
     bool is_for_all = !is_long_after(row) && speaks_for_all(intake, job, &row->signer, verdict->last_due_ms);
     if (slot && is_for_all && !intake->self->is_ready)
-        slot->judged_ms = slot->judged_ms ? MIN_OF(slot->judged_ms, of->due_ms) : of->due_ms;
+        cursor_note_loaded_skip(&slot->cursor, of->due_ms);
     raise_cursor(intake, job, of, verdict->last_due_ms, is_for_all);
 }
 

@@ -66,11 +66,11 @@ static int view_init(struct past_view *view, struct intake *intake, struct past_
     view->job = (struct job){.name = item->job,
                              .life = item->life,
                              .former = &view->definition,
-                             .definition_id = record->id.hash,
-                             .signer = table_record_signer(record),
-                             .schedule_version = item->schedule_version,
-                             .zone_tag = jobs_zone_tag(&view->definition),
-                             .is_each = view->definition.spread == DEFINITION_SPREAD_ALL};
+                             .spec.definition_id = record->id.hash,
+                             .spec.signer = table_record_signer(record),
+                             .spec.schedule_version = item->schedule_version,
+                             .spec.zone_tag = jobs_zone_tag(&view->definition),
+                             .spec.is_per_node = view->definition.spread == DEFINITION_SPREAD_ALL};
     const struct zone *zone = zones_find(intake->self, view->definition.zone, &problem);
     if (!zone && !due_needs_zone(&view->definition))
         zone = zone_utc();
@@ -100,7 +100,7 @@ static void rank_witnesses(struct intake *intake, const struct past_view *view, 
 static bool is_first(struct intake *intake, const struct past_view *view)
 {
     struct owner_rank rank;
-    if (view->job.is_each)
+    if (view->job.spec.is_per_node)
         return jobs_runs_on(intake->jobs, &view->job, &intake->self->id);
     if (view->item->has_claims)
         return true;
@@ -440,7 +440,7 @@ static bool needs_others(const struct intake *intake, const struct past_view *vi
     bool needs = view->item->has_claims || has_open_claims(intake, view->item, answer);
     for (size_t i = 0; i < view->item->trigger_count; i++)
         needs |= is_undecided(view, i);
-    return needs && answer->local && (!view->job.is_each || view->item->is_end_unheard);
+    return needs && answer->local && (!view->job.spec.is_per_node || view->item->is_end_unheard);
 }
 
 void past_answered(struct intake *intake, struct answer *answer)

@@ -86,7 +86,7 @@ static void note(struct intake *intake, const struct past_item *shape, const str
     struct past *past = &intake->past;
     struct past_item item = *shape;
     bool is_present =
-        job && job->row && job->life == item.life && job->schedule_version == item.schedule_version;
+        job && job->row && job->life == item.life && job->spec.schedule_version == item.schedule_version;
     size_t at;
     if (sorted_find(SORTED(past->items, past->count, compare), &item, &at)) {
         past->items[at].until_ms = item.until_ms;
@@ -97,8 +97,8 @@ static void note(struct intake *intake, const struct past_item *shape, const str
         return;
     for (size_t i = 0; i < item.trigger_count; i++) {
         item.decided_ms[i] = item.since_ms;
-        if (is_present && i < job->slot_count)
-            raise_decided(&item, i, job->slots[i].decided_ms);
+        if (is_present && i < job->trigger_count)
+            raise_decided(&item, i, job->triggers[i].cursor.decided_ms);
     }
     item.noted_ms = intake->self->now_ms;
     item.look_ms = intake->self->now_ms + PAST_FIRST_MS;
@@ -134,7 +134,7 @@ bool past_is_heard(const struct intake *intake, const char *job, uint64_t life, 
 static bool has_gap(struct intake *intake, struct table_job *row, const struct job *job)
 {
     uint64_t version = row->active ? table_definition(&intake->self->table, row)->schedule_version : 0;
-    if (job && job->row && job->life == row->life && job->schedule_version == version)
+    if (job && job->row && job->life == row->life && job->spec.schedule_version == version)
         return false;
     if (version > 1)
         return !has_definition(row, row->life, version - 1);

@@ -105,11 +105,11 @@ static void write_meter(const struct intake *intake, struct buffer *out)
 // Keepers have promised the job to somebody; that spares a node of a large fleet the ranking of most.
 static bool speaks_for(struct intake *intake, const struct job *job)
 {
-    if (!job->row || (!job->settles && !job->tenure.promised.number))
+    if (!job->row || (!job->ranking.records_skips && !job->tenure.promised.number))
         return false;
     intake->self->effort.scores += OWNER_JOB_SCORES;
-    return job->settles || job->tenure.role != TENURE_NOT_MINE ||
-           (!job->is_each && owner_is_keeper(intake->jobs, job));
+    return job->ranking.records_skips || job->tenure.role != TENURE_NOT_MINE ||
+           (!job->spec.is_per_node && owner_is_keeper(intake->jobs, job));
 }
 
 struct walk {

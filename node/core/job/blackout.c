@@ -24,8 +24,8 @@ void blackout_tell(const struct job *job, int64_t at_ms, char out[BLACKOUT_TEXT_
     char until[INSTANT_TEXT_SIZE];
     int64_t end_ms = 0, later_ms;
     const struct due *due = NULL;
-    for (size_t i = 0; i < job->slot_count && !end_ms; i++)
-        if ((due = job->slots[i].compiled))
+    for (size_t i = 0; i < job->trigger_count && !end_ms; i++)
+        if ((due = job->triggers[i].compiled))
             end_ms = blackout_end_ms(due, at_ms);
     instant_print(end_ms, until);
     out[0] = 0;
@@ -56,11 +56,11 @@ void blackout_free(struct blackout *barred)
 
 const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_ms)
 {
-    const struct blackout *barred = trigger < job->slot_count ? job->slots[trigger].barred : NULL;
+    const struct blackout *barred = trigger < job->trigger_count ? job->triggers[trigger].barred : NULL;
     return barred ? due_limit(barred->limits, at_ms) : NULL;
 }
 
-int64_t blackout_slot_end_ms(const struct jobs_slot *slot, int64_t at_ms)
+int64_t blackout_slot_end_ms(const struct trigger_state *slot, int64_t at_ms)
 {
     return slot->barred ? blackout_end_ms(slot->barred->limits, at_ms) : 0;
 }

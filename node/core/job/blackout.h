@@ -12,7 +12,7 @@
 struct definition;
 struct due;
 struct job;
-struct jobs_slot;
+struct trigger_state;
 struct trigger_error;
 struct zone;
 
@@ -36,7 +36,7 @@ const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_
 // The end of the blackout this instant lies in, and of those it runs into; 0: it lies in none.
 int64_t blackout_end_ms(const struct due *due, int64_t at_ms);
 // The same of a trigger without a calendar.
-int64_t blackout_slot_end_ms(const struct jobs_slot *slot, int64_t at_ms);
+int64_t blackout_slot_end_ms(const struct trigger_state *slot, int64_t at_ms);
 // "blackout until 2027-03-28T01:30:00.000Z" where the job lies in one at this time; else "".
 void blackout_tell(const struct job *job, int64_t at_ms, char out[BLACKOUT_TEXT_ROOM]);
 

@@ -6,7 +6,7 @@
 #include "proto/definition.h"
 #include "proto/ledger.h"
 
-bool fixed_delay_is(const struct jobs_slot *slot)
+bool fixed_delay_is(const struct trigger_state *slot)
 {
     return slot->end_period_ms > 0;
 }
@@ -17,12 +17,12 @@ static bool goes_on(const struct definition *definition, const struct known_due 
     return (due->status == LEDGER_OPEN && due->verdict == LEDGER_OPEN) || retry_find(definition, due, &retry);
 }
 
-bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const struct jobs_slot *slot,
+bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const struct trigger_state *slot,
                         int64_t *ret_due_ms)
 {
     assert(fixed_delay_is(slot));
     const struct definition *definition = jobs_definition(jobs, job);
-    int64_t end_ms = slot->decided_ms;
+    int64_t end_ms = slot->cursor.decided_ms;
     for (size_t i = 0; i < job->known.count; i++) {
         const struct known_due *due = &job->known.items[i];
         if (jobs_is_part(job, &due->key.target))

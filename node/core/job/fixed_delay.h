@@ -14,12 +14,12 @@
 
 struct job;
 struct jobs;
-struct jobs_slot;
+struct trigger_state;
 
 // Is this such a trigger?
-bool fixed_delay_is(const struct jobs_slot *slot);
+bool fixed_delay_is(const struct trigger_state *slot);
 // Unix time at which it is due next. False: not as long as things are as they are.
-bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const struct jobs_slot *slot,
+bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const struct trigger_state *slot,
                         int64_t *ret_due_ms);
 
 #endif

@@ -24,7 +24,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-void jobs_clear_slot(struct jobs_slot *slot)
+void jobs_clear_trigger(struct trigger_state *slot)
 {
     due_free(slot->compiled);
     blackout_free(slot->barred);
@@ -32,28 +32,28 @@ void jobs_clear_slot(struct jobs_slot *slot)
     slot->barred = NULL;
 }
 
-void jobs_free_slots(struct job *job)
+void jobs_free_triggers(struct job *job)
 {
-    for (size_t i = 0; i < job->slot_count; i++) {
-        jobs_clear_slot(&job->slots[i]);
-        free(job->slots[i].trouble);
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        jobs_clear_trigger(&job->triggers[i]);
+        free(job->triggers[i].trouble);
     }
-    free(job->slots);
-    job->slots = NULL;
-    job->slot_count = 0;
+    free(job->triggers);
+    job->triggers = NULL;
+    job->trigger_count = 0;
 }
 
 static void job_free(struct job *job)
 {
-    jobs_free_slots(job);
+    jobs_free_triggers(job);
     free(job->stall);
     streak_free(job->streak);
     known_deinit(&job->known);
     jobs_clear_problem(job);
-    free(job->told_trouble);
-    free(job->asked);
-    free(job->early);
-    free(job->pending);
+    free(job->reported.trouble);
+    free(job->takeover.peers);
+    free(job->takeover.early);
+    free(job->pending.items);
     free(job);
 }
 
@@ -120,11 +120,11 @@ struct job *jobs_get(struct jobs *jobs, const char *name)
 
 void jobs_forget_if_gone(struct jobs *jobs, struct job *job)
 {
-    if (job->row || job->live)
+    if (job->row || job->run_count)
         return;
     size_t at;
     bool found = find(jobs, job->name, &at);
-    assert(found && !job->follows && !job->queued);
+    assert(found && !job->spec.has_dependencies && !job->pending.queued_count);
     assert(jobs->by_index[job->index] == job);
     SORTED_REMOVE(jobs->items, jobs->count, at);
     jobs->by_index[job->index] = NULL;
@@ -135,18 +135,18 @@ void jobs_forget_if_gone(struct jobs *jobs, struct job *job)
 
 struct node_id jobs_target(const struct jobs *jobs, const struct job *job)
 {
-    return job->is_each ? jobs->self->id : (struct node_id){{0}};
+    return job->spec.is_per_node ? jobs->self->id : (struct node_id){{0}};
 }
 
 bool jobs_is_part(const struct job *job, const struct node_id *target)
 {
     return !node_id_is_zero(target) &&
-           ((job && job->parts_kind == PARTS_ROLLING) || parts_place_of(target).number);
+           ((job && job->spec.fanout_kind == PARTS_ROLLING) || parts_place_of(target).number);
 }
 
 bool jobs_is_whole(const struct job *job, const struct node_id *target)
 {
-    return job && job->parts_kind && node_id_is_zero(target);
+    return job && job->spec.fanout_kind && node_id_is_zero(target);
 }
 
 const struct definition *jobs_definition(const struct jobs *jobs, const struct job *job)
@@ -182,7 +182,7 @@ void jobs_clear_problem(struct job *job)
     job->problem = NULL;
 }
 
-bool jobs_set_trouble(struct jobs_slot *slot, const char *text)
+bool jobs_set_trouble(struct trigger_state *slot, const char *text)
 {
     if (strcmp(slot->trouble ? slot->trouble : "", text) == 0)
         return false;
@@ -195,15 +195,15 @@ const char *jobs_trouble(const struct job *job)
 {
     if (job->stall && streak_is_told(job->stall->reason))
         return job->stall->reason;
-    for (size_t i = 0; !job->is_paused && i < job->slot_count; i++)
-        if (job->slots[i].trouble)
-            return job->slots[i].trouble;
+    for (size_t i = 0; !job->spec.is_paused && i < job->trigger_count; i++)
+        if (job->triggers[i].trouble)
+            return job->triggers[i].trouble;
     return NULL;
 }
 
 const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job)
 {
-    if (!job->zone_tag || member_knows_zone(&jobs->self->zones.known, job->zone_tag))
+    if (!job->spec.zone_tag || member_knows_zone(&jobs->self->zones.known, job->spec.zone_tag))
         return NULL;
     return zones_problem(&jobs->self->zones, jobs_definition(jobs, job)->zone);
 }
@@ -211,7 +211,7 @@ const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job)
 const char *jobs_complaint(const struct jobs *jobs, const struct job *job)
 {
     bool waits = job->problem && strncmp(job->problem, JOBS_WAITING, strlen(JOBS_WAITING)) == 0;
-    if (job->problem && !(waits && jobs->self->now_ms - job->zone_wanted_ms < JOBS_ZONE_MS))
+    if (job->problem && !(waits && jobs->self->now_ms - job->spec.zone_requested_ms < JOBS_ZONE_MS))
         return job->problem;
     if (job->stall && job->stall->status == LEDGER_BLOCKED)
         return job->stall->reason;
@@ -257,28 +257,35 @@ uint8_t jobs_pending_cause(const struct jobs *jobs, const struct jobs_pending *p
     return waited_ms >= JOBS_QUEUED_MS ? FRAME_QUEUED : pending->cause;
 }
 
+void jobs_enter_queue(struct job *job, struct jobs_pending *pending, struct queue_entry *entry)
+{
+    pending->entry = entry;
+    entry->owner = job;
+    job->pending.queued_count++;
+}
+
 void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *pending)
 {
     if (!pending->entry)
         return;
-    assert(job->queued > 0);
+    assert(job->pending.queued_count > 0);
     pending->cause = jobs_pending_cause(jobs, pending);
     queue_remove(&jobs->queue, pending->entry);
     pending->entry = NULL;
-    job->queued--;
+    job->pending.queued_count--;
 }
 
 void jobs_leave_queue_all(struct jobs *jobs, struct job *job)
 {
-    for (size_t i = 0; job->queued && i < job->pending_count; i++)
-        jobs_leave_queue(jobs, job, &job->pending[i]);
-    assert(!job->queued); // none was dropped with its entry
+    for (size_t i = 0; job->pending.queued_count && i < job->pending.count; i++)
+        jobs_leave_queue(jobs, job, &job->pending.items[i]);
+    assert(!job->pending.queued_count); // none was dropped with its entry
 }
 
 void jobs_clear_pending(struct jobs *jobs, struct job *job)
 {
-    for (size_t i = 0; i < job->pending_count; i++) {
-        const struct jobs_pending *pending = &job->pending[i];
+    for (size_t i = 0; i < job->pending.count; i++) {
+        const struct jobs_pending *pending = &job->pending.items[i];
         struct known_due *due = known_find(&job->known, &pending->key);
         if (due && pending->is_held)
             due->queued_ms = pending->ready_ms;
@@ -286,19 +293,26 @@ void jobs_clear_pending(struct jobs *jobs, struct job *job)
             due->queued_ms = pending->start_ms;
     }
     jobs_leave_queue_all(jobs, job);
-    free(job->pending);
-    job->pending = NULL;
-    job->pending_count = job->pending_capacity = 0;
+    free(job->pending.items);
+    job->pending = (struct job_pending_list){0};
 }
 
 void jobs_add_pending(struct job *job, const struct jobs_pending *pending)
 {
     assert(pending->attempt > 0 && !pending->entry);
-    GROW(job->pending, job->pending_count + 1, job->pending_capacity);
-    size_t at = job->pending_count++;
-    for (; at > 0 && job->pending[at - 1].start_ms > pending->start_ms; at--)
-        job->pending[at] = job->pending[at - 1];
-    job->pending[at] = *pending;
+    GROW(job->pending.items, job->pending.count + 1, job->pending.capacity);
+    size_t at = job->pending.count++;
+    for (; at > 0 && job->pending.items[at - 1].start_ms > pending->start_ms; at--)
+        job->pending.items[at] = job->pending.items[at - 1];
+    job->pending.items[at] = *pending;
+}
+
+struct jobs_pending jobs_remove_pending(struct jobs *jobs, struct job *job, size_t index)
+{
+    struct jobs_pending pending = job->pending.items[index];
+    jobs_leave_queue(jobs, job, &pending);
+    SORTED_REMOVE(job->pending.items, job->pending.count, index);
+    return pending;
 }
 
 uint32_t jobs_zone_tag(const struct definition *definition)
@@ -330,7 +344,7 @@ struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job,
                                  int64_t decided_ms)
 {
     struct ledger_cursor cursor = {.life = job->life,
-                                   .schedule_version = job->schedule_version,
+                                   .schedule_version = job->spec.schedule_version,
                                    .trigger = trigger,
                                    .target = jobs_target(jobs, job),
                                    .decided_ms = decided_ms,
@@ -358,9 +372,9 @@ struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job)
     if (reach.is_nowhere)
         return reach;
     uint64_t number = job->former ? job->former->authority_number : job->row->active->authority_number;
-    reach.is_beyond_scope = authority_log_find_revocation(&jobs->self->authority, &job->signer) != NULL;
-    reach.scope = permission_reach_of(&jobs->self->authority, &job->signer, number);
-    reach.definition = job->is_anywhere ? NULL : jobs_definition(jobs, job);
+    reach.is_beyond_scope = authority_log_find_revocation(&jobs->self->authority, &job->spec.signer) != NULL;
+    reach.scope = permission_reach_of(&jobs->self->authority, &job->spec.signer, number);
+    reach.definition = job->spec.runs_anywhere ? NULL : jobs_definition(jobs, job);
     return reach;
 }
 

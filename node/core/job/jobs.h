@@ -1,13 +1,17 @@
-// jobs.h - the jobs of the table as this node works on them: compiled triggers, cursors, what is due next.
+// jobs.h - this node's in-memory state of each job, and the collection of all jobs.
 //
-// A struct job lives as long as its name is in the table (a deleted job goes as soon as nothing of it
-// runs here). It is rebuilt in place when its definition changes (intake/jobs_follow.h); due times already
-// claimed stay, so an edit that leaves the schedule alone moves nothing. There may be 100,000: what is seldom
-// asked for is decoded when it is, and what is mostly empty takes no room.
+// A struct job exists while its name is in the job table; a deleted job is freed once none of its runs is
+// left on this node. It is updated in place when its definition changes (intake/jobs_follow.h). Claimed due
+// times are kept, so an edit that leaves the schedule alone moves nothing. There may be 100,000 jobs: rarely
+// used data is decoded on demand, and state that is usually empty is allocated separately.
+//
+// Any module may read a job, but each part is written by one module only. tests/check/check_writers.py lists
+// the writers and enforces this.
 #ifndef NODE_CORE_JOB_JOBS_H
 #define NODE_CORE_JOB_JOBS_H
 
 #include "crdt/permission.h"
+#include "node/core/job/cursor.h"
 #include "node/core/job/owner.h"
 #include "node/core/job/tenure.h"
 #include "node/core/ledger/known.h"
@@ -29,21 +33,23 @@ struct self;
 struct streak;
 struct table_job;
 
-// One trigger of a job, for one target: up to which due time it is decided.
-struct jobs_slot {
+// Events that a trigger dropped because of a throttle or rate limit. Written by the trigger modules.
+struct trigger_drops {
+    uint64_t reported_ms; // monotonic: when drops were last reported, to rate-limit the reports; 0: never
+    int64_t first_ms;     // wall: first event of the current range of dropped events (cause/emissions.h)
+    int64_t last_ms;      // wall: its last event; if after the cursor, the skip record is not written yet
+    uint64_t count;       // events in the range
+};
+
+// Run-time state of one trigger of a job.
+struct trigger_state {
     uint16_t trigger;        // index in the definition
-    uint32_t block_step_ms;  // its due times are this far apart and claimed in blocks; 0: one by one
-    int64_t end_period_ms;   // its period counts from the end of a run (fixed_delay.h); 0: it does not
-    struct due *compiled;    // owned; NULL: no calendar, or it cannot be computed
-    struct blackout *barred; // owned; of a trigger without one; NULL: whenever something happens is fine
-    int64_t decided_ms; // claimed or judged up to here, events as well; never falls within a schedule version
-    int64_t written_ms; // the cursor on disk
-    int64_t certain_ms; // what the disk said of decided_ms when this process began; 0: nothing
-    int64_t judged_ms;  // where the first of the verdicts begins that were read then; 0: there was none
-    uint64_t told_ms;   // monotonic: what did not start it was told of; 0: never
-    int64_t stretch_ms; // the first of the events that lately were too many (cause/emissions.h)
-    int64_t stretch_last_ms; // and the last; behind decided_ms: not written yet
-    uint64_t stretch_count;
+    uint32_t block_step_ms;  // spacing of due times that are claimed in blocks; 0: claimed one by one
+    int64_t end_period_ms;   // delay from the end of a run to the next due time (fixed_delay.h); 0: none
+    struct due *compiled;    // owned; NULL: not a calendar trigger, or it could not be compiled
+    struct blackout *barred; // owned; blackouts of a trigger without a calendar; NULL: none
+    struct cursor cursor;
+    struct trigger_drops drops;
     char *trouble; // owned; what is amiss with what it waits for, the job goes on; NULL: nothing
 };
 
@@ -72,21 +78,21 @@ struct jobs_stall {            // see schedule/stall.h
 
 enum { JOBS_ASKED_MAX = 16 };
 
-struct jobs_asked { // somebody a `take` asks
+struct job_takeover_peer { // a node that is asked during a takeover
     struct node_id id;
     bool sent;
     bool answered;
-    uint8_t tries;    // in vain
-    uint64_t step;    // the epoch number it was asked about, on the way to that of this take; 0: that itself
-    bool is_executor; // asked for that alone, beyond JOBS_ASKED_MAX
+    uint8_t tries;    // requests that got no answer
+    uint64_t step;    // intermediate epoch number in the last request; 0: the takeover's own epoch
+    bool is_executor; // asked only because it executes a run; does not count towards JOBS_ASKED_MAX
 };
 
 enum { JOBS_EARLY_MAX = 8 };
 
-struct jobs_early { // somebody took the job although it was not its turn (ownership/takeover.h)
+struct job_early_takeover { // a node that took the job over out of turn (ownership/takeover.h)
     struct node_id id;
-    uint64_t since_ms; // monotonic
-    uint8_t count;
+    uint64_t since_ms; // monotonic: the first time
+    uint8_t count;     // how often since then
 };
 
 #define JOBS_WAITING "waiting"  // so begins a problem that time will mend
@@ -102,76 +108,115 @@ struct jobs_last {  // how it went last
     enum ledger_status status;
 };
 
-struct jobs_health {                // see cause/health.h
-    int64_t bad_ms, good_ms;        // 0: nothing is known to have gone wrong, or well
-    uint8_t status;                 // enum ledger_status, of what went wrong last
-    uint8_t wait_s;                 // until that is said: more may be on its way
-    bool is_unsaid;                 // it has changed since channels were told
-    bool is_asked, is_read;         // what the disk knows of it
-    bool is_recalling, is_recalled; // the same of its last ends alone, for metrics
-};
-
-struct job {          // small fields stand together, in eights of bytes
-    const char *name; // "namespace/name"; behind this struct
-    uint64_t life;
-    struct table_job *row;           // the table's; NULL while the name is deleted
-    const struct definition *former; // borrowed: it stands in for a schedule that is over (intake/past.h)
-
-    // From the active definition, which itself is decoded when somebody asks (jobs_definition).
+// Values compiled from the active definition; jobs_definition() decodes the rest on demand.
+// Written by intake/jobs_follow.c.
+struct job_spec {
     struct hash definition_id;
     struct node_id signer;
     uint64_t schedule_version;
-    uint64_t since, signed_since; // stamps: what it starts for lies after the first; see jobs_follow_time
-    uint64_t max_clock_error_ms;  // 0: no bound
-    bool is_paused;
-    bool can_pause_itself;   // its definition says when (schedule/self_pause.h)
-    bool is_each;            // every matching node sees to its own due times
-    uint8_t parts_kind;      // enum parts_kind
-    bool has_wholes;         // some of its due times may go on in parts (schedule/whole.h)
-    bool is_anywhere;        // it chooses no nodes and has no demand
-    bool waits;              // some trigger of it waits for something to happen
-    bool follows;            // some trigger of it comes after other jobs (cause/ends.h)
-    bool is_hook;            // and one after everybody (cause/upstream.h)
-    bool is_channel;         // some trigger of it waits for news (trigger/news_trigger.h)
-    bool awaits_boot;        // for this boot of the machine (trigger/triggers.h)
-    bool needs_clock;        // it goes by the calendar: owned only where the clock is trusted
-    uint32_t zone_tag;       // and where its time zone is known (proto/member.h); 0: it needs none
-    bool is_denied;          // its signer is revoked, or it needs what this build has not
-    bool is_over;            // the term of its signer has ended
-    bool is_shown;           // the runner was shown a definition of it
-    bool settles;            // no node may own it, and this one is the first keeper
-    char *problem;           // owned; why it cannot be scheduled here; NULL: nothing
-    uint64_t zone_wanted_ms; // monotonic: since when it waits for its time zone; 0: it does not
+    uint64_t since;              // stamp: only occurrences after it run; see jobs_follow_time()
+    uint64_t signed_since;       // stamp: `since` as signed; differs if the signer's clock was far ahead
+    uint64_t max_clock_error_ms; // 0: no bound
+    uint64_t zone_requested_ms;  // monotonic: when the job began to wait for its time zone; 0: not waiting
+    uint32_t zone_tag;           // the time zone that an owner must know (proto/member.h); 0: none
+    uint8_t fanout_kind;         // enum parts_kind
+    bool is_paused;              // by an operator
+    bool is_per_node;            // `spread: all`: every matching node schedules its own occurrences
+    bool runs_anywhere;          // no node selector and no resource demand
+    bool needs_clock;            // only a node with a trusted clock may own the job
+    bool has_circuit_breaker;    // pauses itself after consecutive failures (schedule/self_pause.h)
+    bool has_event_trigger;      // at least one trigger is not a calendar trigger
+    bool has_dependencies;       // at least one trigger depends on other jobs (cause/ends.h)
+    bool is_hook;                // a trigger depends on all jobs (cause/upstream.h)
+    bool is_denied;              // must not run: the signer lacks permission, or a feature is unsupported
+    bool is_signer_expired;      // the signer's key is outside its validity period
+};
 
-    struct jobs_stall *stall; // owned; it stands still; NULL: it goes on
-    struct streak *streak;    // owned; its failures in a row; NULL: it cannot pause itself
+// Claimed attempts that have not started. Written by jobs.c and the scheduler.
+struct job_pending_list {
+    struct jobs_pending *items; // owned, sorted by start_ms
+    size_t count, capacity;
+    uint32_t queued_count; // items that have an entry in the run queue
+};
 
-    struct tenure tenure;
-    struct jobs_asked *asked; // owned; while taking
-    size_t asked_count, asked_capacity;
-    uint32_t index;           // in jobs.by_index and in the heap
-    bool is_in_line;          // whose it is has to be worked out anew (owner.h)
-    bool has_unsent;          // somebody is to be asked about it (ownership/takeover.h)
-    uint8_t round;            // of the present take: what its answers told may have to be asked about
-    uint8_t anew;             // enum takeover_anew: why it takes what it had already
-    uint64_t retry_ms;        // monotonic: take again then, if still named; 0: no
-    struct jobs_early *early; // owned, JOBS_EARLY_MAX; NULL: nobody lately
-    uint64_t look_ms;         // monotonic: whoever took it may have given it up again by then; 0: nobody did
+// This node's evaluation of which node should own the job. Written by owner.c and ownership/owner_follow.c.
+struct job_ranking {
+    uint64_t recheck_ms; // monotonic: when to check whether a new owner has given the job up; 0: never
+    bool is_queued;      // waiting in jobs.owners to be ranked again
+    bool records_skips;  // writes skip records even if not the owner: first replica of a job that no node
+                         // may own, or a matching node of a per-node job
+};
 
-    struct jobs_slot *slots; // owned, one a trigger
-    size_t slot_count;
-    struct jobs_pending *pending; // owned, by start_ms
-    size_t pending_count, pending_capacity;
-    struct known known;
-    uint32_t live;   // runs of it here
-    uint32_t queued; // of `pending`, those with an entry
-    struct estimate estimate;
-    uint64_t ends_seen;    // of ends: up to which serial it looked
-    struct jobs_last last; // as this node's ledger has it
-    struct jobs_last told; // by whoever sees to it, when somebody here asked
-    char *told_trouble;    // owned; with it; NULL: none
-    uint64_t told_ms;      // monotonic
-    struct jobs_health health;
+// Progress of this node's takeover of the job. Written by the files behind ownership/takeover.h.
+struct job_takeover {
+    struct job_takeover_peer *peers; // owned; NULL unless a takeover is in progress
+    size_t peer_count, peer_capacity;
+    struct job_early_takeover *early; // owned, JOBS_EARLY_MAX entries; NULL: none recently
+    uint64_t retry_ms;                // monotonic: when to retry a refused takeover; 0: no retry is planned
+    uint8_t round;                    // extra rounds of requests, needed when replies reveal unknown claims
+    uint8_t repeat_reason;            // enum takeover_anew: why the owner repeats its takeover
+    bool has_unsent;                  // some peer's request has not been sent yet
+    bool was_owned_elsewhere;         // another node has owned the job since this node last did
+};
+
+// Progress of the triggers that are not calendar triggers. Written by the trigger modules.
+struct job_events {
+    uint64_t upstream_serial; // upstream results up to this serial number are processed (cause/ends.h)
+    bool awaits_boot;         // a boot trigger has not fired yet for this boot of the machine
+};
+
+// Summary of the results and skip records that this node has seen. Written by replication/ledger_writer.c.
+struct job_outcomes {
+    struct jobs_last last;
+    struct estimate estimate; // of the duration of a run
+};
+
+// The job's status as other nodes reported it in reply to the latest status query. Written by api/api.c.
+struct job_reported {
+    struct jobs_last last;
+    char *trouble;        // owned; NULL: none
+    uint64_t received_ms; // monotonic
+};
+
+// Input for alerts and metrics. Written by cause/health.c and trigger/bulletin.c.
+struct job_health {
+    int64_t bad_ms, good_ms;        // wall: due times of the latest failure and success; 0: none known
+    uint8_t status;                 // enum ledger_status of the latest failure
+    uint8_t wait_s;                 // delay before it is reported, because more records may arrive
+    bool is_channel;                // the job is an alert channel (trigger/news_trigger.h)
+    bool is_unsaid;                 // changed since it was last reported to the alert channels
+    bool is_asked, is_read;         // the disk query for recent runs was sent; has completed
+    bool is_recalling, is_recalled; // the same for the query for the latest results, which metrics use
+};
+
+struct job {
+    const char *name;                // "namespace/name"; stored directly after this struct
+    uint64_t life;                   // incarnation: distinguishes jobs created under the same name
+    struct table_job *row;           // borrowed from the job table; NULL while the job is deleted
+    const struct definition *former; // borrowed; set only in a stand-in for a retired schedule (past.h)
+    uint32_t index;                  // in jobs.by_index and in the timer heap
+    uint32_t run_count;              // runs of this incarnation on this node (run/runs.h)
+    bool has_open_fanout;            // a fan-out run may be in progress (schedule/whole.h)
+    bool is_sent_to_runner;          // the runner has been sent a definition of this job (schedule/launch.h)
+    char *problem;                   // owned; why it cannot be scheduled here; NULL: nothing
+
+    struct jobs_stall *stall; // owned; why the job is suspended; NULL: it is not
+    struct streak *streak;    // owned; consecutive failures; NULL: no circuit breaker
+
+    struct job_spec spec;
+    struct trigger_state *triggers; // owned, in the order of the definition
+    size_t trigger_count;
+    struct job_events events;
+    struct job_pending_list pending;
+    struct known known; // attempt table: recent occurrences and their attempts
+
+    struct tenure tenure; // ownership state
+    struct job_ranking ranking;
+    struct job_takeover takeover;
+
+    struct job_outcomes outcomes;
+    struct job_reported reported;
+    struct job_health health;
 };
 
 struct jobs {
@@ -246,7 +291,7 @@ uint32_t jobs_zone_tag(const struct definition *definition);
 void jobs_set_problem(struct job *job, const char *format, ...) PRINTF_LIKE(2, 3);
 void jobs_clear_problem(struct job *job);
 // What is amiss with what a trigger waits for; "": nothing is. False: it was the same before.
-bool jobs_set_trouble(struct jobs_slot *slot, const char *text);
+bool jobs_set_trouble(struct trigger_state *slot, const char *text);
 const char *jobs_trouble(const struct job *job); // its own pause, or that of a trigger; NULL: none, or paused
 // Why this machine cannot tell when the job is due, in words that are the same for all jobs of that time
 // zone; NULL: it can.
@@ -262,14 +307,19 @@ void jobs_note_last(struct jobs_last *last, enum ledger_status status, int64_t d
 bool jobs_went_wrong(const struct jobs_last *last);
 
 void jobs_add_pending(struct job *job, const struct jobs_pending *pending); // in its place by start_ms
+// Removes a pending attempt, from the run queue as well, and returns it.
+struct jobs_pending jobs_remove_pending(struct jobs *jobs, struct job *job, size_t index);
+// Attaches a new run queue entry to a pending attempt that has none. The job then owns the entry.
+void jobs_enter_queue(struct job *job, struct jobs_pending *pending, struct queue_entry *entry);
 // Why it starts now, as the runner is to be told: having waited for its turn, it may be late.
 uint8_t jobs_pending_cause(const struct jobs *jobs, const struct jobs_pending *pending);
 // To be called for each that is taken out of `pending`; one that stays may come to the queue again.
 void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *pending);
 void jobs_leave_queue_all(struct jobs *jobs, struct job *job);
 void jobs_clear_pending(struct jobs *jobs,
-                        struct job *job);     // all go, and their memory; see known_due.queued_ms
-void jobs_clear_slot(struct jobs_slot *slot); // what was compiled of the trigger; what is decided stays
-void jobs_free_slots(struct job *job);
+                        struct job *job); // all go, and their memory; see known_due.queued_ms
+// Frees the trigger's compiled calendar and blackouts. The cursor is kept.
+void jobs_clear_trigger(struct trigger_state *slot);
+void jobs_free_triggers(struct job *job);
 
 #endif

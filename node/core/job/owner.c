@@ -16,12 +16,12 @@
 
 bool owner_trusts_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id)
 {
-    return !job->needs_clock || fleet_trusts_clock(jobs->fleet, id, job->max_clock_error_ms);
+    return !job->spec.needs_clock || fleet_trusts_clock(jobs->fleet, id, job->spec.max_clock_error_ms);
 }
 
 bool owner_knows_zone(const struct jobs *jobs, const struct job *job, const struct node_id *id)
 {
-    return !job->zone_tag || fleet_knows_zone(jobs->fleet, id, job->zone_tag);
+    return !job->spec.zone_tag || fleet_knows_zone(jobs->fleet, id, job->spec.zone_tag);
 }
 
 // The surest first: a node whose clock is not trusted owns a job only where nobody else may, and none that
@@ -31,11 +31,11 @@ enum owner_class { CLASS_OWNER, CLASS_RETURNING, CLASS_UNSURE, CLASS_KEEPER, CLA
 
 static bool is_clock_good(const struct job *job, const struct owner_view_node *node)
 {
-    if (!job->needs_clock)
+    if (!job->spec.needs_clock)
         return true;
     bool is_right =
-        node->clock_error_ms != CLOCK_ERROR_UNKNOWN && node->clock_error_ms <= job->max_clock_error_ms;
-    return node->trusts_clock && (!job->max_clock_error_ms || is_right);
+        node->clock_error_ms != CLOCK_ERROR_UNKNOWN && node->clock_error_ms <= job->spec.max_clock_error_ms;
+    return node->trusts_clock && (!job->spec.max_clock_error_ms || is_right);
 }
 
 static enum owner_class class_of(const struct job *job, const struct jobs_reach *reach,
@@ -43,7 +43,7 @@ static enum owner_class class_of(const struct job *job, const struct jobs_reach 
 {
     if (!node->keeps)
         return CLASS_FORGETFUL;
-    if (job->zone_tag && !member_knows_zone(node->zones, job->zone_tag))
+    if (job->spec.zone_tag && !member_knows_zone(node->zones, job->spec.zone_tag))
         return CLASS_LOST;
     if (!node->takes_work || !is_clock_good(job, node) || !jobs_reaches(reach, node->entry))
         return CLASS_KEEPER;
@@ -158,7 +158,8 @@ bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_
 {
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
     jobs->self->effort.scores++;
-    return owner_may_run(job, &reach, node) && (job->is_each || !is_beaten(jobs, job, node, 1, CLASS_UNSURE));
+    return owner_may_run(job, &reach, node) &&
+           (job->spec.is_per_node || !is_beaten(jobs, job, node, 1, CLASS_UNSURE));
 }
 
 bool owner_may_keep(const struct jobs *jobs, const struct job *job, const struct node_id *id)
@@ -185,10 +186,10 @@ bool owner_may_keep(const struct jobs *jobs, const struct job *job, const struct
 void owner_job(struct jobs *jobs, struct job *job)
 {
     struct owners *owners = &jobs->owners;
-    if (job->is_in_line || !job->row)
+    if (job->ranking.is_queued || !job->row)
         return;
     *APPEND(owners->line, owners->end, owners->capacity) = job->index;
-    job->is_in_line = true;
+    job->ranking.is_queued = true;
 }
 
 bool owner_has_work(const struct jobs *jobs)
@@ -205,6 +206,12 @@ void owners_deinit(struct owners *owners)
 
 void owner_look_later(struct jobs *jobs, struct job *job)
 {
-    if (!job->look_ms)
-        job->look_ms = jobs->self->now_ms + OWNER_LOOK_MS + random_below(&jobs->self->random, 1000);
+    if (!job->ranking.recheck_ms)
+        job->ranking.recheck_ms =
+            jobs->self->now_ms + OWNER_LOOK_MS + random_below(&jobs->self->random, 1000);
+}
+
+void owner_cancel_recheck(struct job *job)
+{
+    job->ranking.recheck_ms = 0;
 }

@@ -75,5 +75,6 @@ void owner_job(struct jobs *jobs, struct job *job);
 bool owner_has_work(const struct jobs *jobs); // some job stands in line
 // Somebody took the job, or told this owner of it what it did not know: it looks at it again in a while.
 void owner_look_later(struct jobs *jobs, struct job *job);
+void owner_cancel_recheck(struct job *job); // undoes owner_look_later()
 
 #endif

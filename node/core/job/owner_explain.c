@@ -63,7 +63,7 @@ void owner_tell_clock(const struct jobs *jobs, const struct job *job, const stru
 {
     const uint32_t error_ms = fleet_clock_error_ms(jobs->fleet, id);
     char limit[DURATION_TEXT_SIZE], error[DURATION_TEXT_SIZE];
-    duration_print(job->max_clock_error_ms, limit);
+    duration_print(job->spec.max_clock_error_ms, limit);
     duration_print(error_ms, error);
     if (!fleet_trusts_clock(jobs->fleet, id, 0))
         snprintf(out, OWNER_CLOCK_ROOM, "a clock that is not trusted");

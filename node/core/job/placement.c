@@ -42,7 +42,7 @@ static bool can_travel(const struct definition *definition, const struct known_k
 bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct known_key *key,
                          uint32_t attempt)
 {
-    return !job->is_each &&
+    return !job->spec.is_per_node &&
            (jobs_is_part(job, &key->target) || find_order(jobs, key) ||
             (attempt > 1 && jobs_definition(jobs, job)->retry_on == DEFINITION_RETRY_ON_OTHER));
 }
@@ -133,7 +133,7 @@ static bool is_allowed(const struct choice *choice, const struct node_id *id)
 
 static bool will_do(const struct choice *choice, const struct candidate *candidate)
 {
-    if (choice->job->parts_kind == PARTS_NODES && candidate->part_count)
+    if (choice->job->spec.fanout_kind == PARTS_NODES && candidate->part_count)
         return false;
     return !choice->wish->is_relief ||
            !(candidate->is_doubtful || candidate->is_full || candidate->failed_attempt);
@@ -184,9 +184,9 @@ void placement_explain(const struct jobs *jobs, const struct job *job, const str
                        size_t size)
 {
     const struct order *order = find_order(jobs, key);
-    const struct node_id *node = is_pinned(key)                            ? &key->target
-                                 : order && job->parts_kind != PARTS_NODES ? order->targets
-                                                                           : NULL;
+    const struct node_id *node = is_pinned(key)                                  ? &key->target
+                                 : order && job->spec.fanout_kind != PARTS_NODES ? order->targets
+                                                                                 : NULL;
     if (!node) {
         snprintf(out, size, "no node that may run it is left for it");
         return;

@@ -56,7 +56,7 @@ int64_t start_time_deadline_ms(const struct jobs *jobs, const struct job *job, c
 {
     const struct definition *definition = jobs_definition(jobs, job);
     bool is_of_schedule = definition && key->trigger < definition->trigger_count && key->due_ms &&
-                          hash_is_zero(&key->cause) && key->schedule_version == job->schedule_version;
+                          hash_is_zero(&key->cause) && key->schedule_version == job->spec.schedule_version;
     uint64_t expires_ms = is_of_schedule ? definition->triggers[key->trigger].expires_ms : 0;
     int64_t limit_ms = start_time_limit_ms(jobs, job, key);
     return expires_ms ? MIN_OF(key->due_ms + (int64_t)expires_ms, limit_ms) : limit_ms;

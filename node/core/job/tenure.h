@@ -22,7 +22,6 @@ enum tenure_role {
 struct tenure {
     enum tenure_role role;
     bool is_told;                 // NOT_MINE, and it carries out what the owner has handed over to it
-    bool was_elsewhere;           // another node had it since this one last did
     struct ledger_epoch epoch;    // of this node's own take
     struct ledger_epoch promised; // the highest seen; on disk before it is told to anybody
 };

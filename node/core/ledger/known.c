@@ -260,6 +260,11 @@ void known_mark_running(struct known *known, const struct run_id *run, const str
     }
 }
 
+void known_begin_takeover(struct known *known)
+{
+    known->take++;
+}
+
 void known_clear_running(struct known *known)
 {
     for (size_t i = 0; i < known->count; i++)

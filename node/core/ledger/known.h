@@ -118,7 +118,8 @@ size_t known_count_of(const struct known *known, const struct node_id *node);
 
 // The executor of this run reported it running when it answered the take of this epoch.
 void known_mark_running(struct known *known, const struct run_id *run, const struct ledger_epoch *epoch);
-void known_clear_running(struct known *known); // the tenure has ended
+void known_begin_takeover(struct known *known); // attempts learned from now on are new to known_is_news()
+void known_clear_running(struct known *known);  // the tenure has ended
 // The attempt of a whole whose parts this node sees to, whoever else has claimed it; NULL: none.
 struct known_attempt *known_find_begun(const struct known_due *due);
 bool known_was_running(const struct known *known, const struct run_id *run, const struct ledger_epoch *epoch);

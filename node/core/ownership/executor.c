@@ -9,9 +9,9 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/run/runs.h"
+#include "node/core/schedule/launch.h"
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/clock.h"
-#include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
 #include "proto/definition.h"
@@ -35,7 +35,7 @@ static bool is_well_made(const struct job *job, const struct ledger_claim *claim
         run_id_of(&occurrence, &claim->executor, claim->executor_generation, claim->attempt);
     bool is_for_it =
         node_id_is_zero(target) || parts_place_of(target).number || node_id_equal(target, &claim->executor);
-    return run_id_equal(&run, &claim->run) && is_for_it && !job->is_each && claim->epoch.number;
+    return run_id_equal(&run, &claim->run) && is_for_it && !job->spec.is_per_node && claim->epoch.number;
 }
 
 // Who is no keeper may never have heard of an owner, and would believe the first to speak. To a node that has
@@ -80,7 +80,7 @@ static const char *find_obstacle(struct takeovers *takeovers, const struct job *
         return "the node that it was handed over to cannot run it";
     if (key.due_ms > clock_horizon_ms(takeovers->self))
         return "by the clock of the node that it was handed over to it is not due";
-    if (key.schedule_version > job->schedule_version || (is_behind && !tell->is_overdue))
+    if (key.schedule_version > job->spec.schedule_version || (is_behind && !tell->is_overdue))
         return "the node that it was handed over to does not have its definition";
     if (!has_cause(takeovers, job, &key))
         return "the node that it was handed over to does not know what made it due";
@@ -95,20 +95,13 @@ static void offered(struct takeovers *takeovers, const struct job *job, const st
     answer(takeovers, tell, has_room ? MESSAGE_TELL_WELCOME : MESSAGE_TELL_NO_ROOM);
 }
 
-static void stop_waiting(struct takeovers *takeovers, struct job *job, const struct known_key *key)
-{
-    for (size_t i = job->pending_count; i-- > 0;)
-        if (known_key_compare(&job->pending[i].key, key) == 0) {
-            jobs_leave_queue(takeovers->jobs, job, &job->pending[i]);
-            SORTED_REMOVE(job->pending, job->pending_count, i);
-        }
-}
-
 static void give_back(struct takeovers *takeovers, struct job *job, const struct ledger_claim *claim,
                       const struct ledger_result *shape)
 {
     const struct known_key key = known_key_of(&claim->occurrence, claim->occurrence.due_ms);
-    stop_waiting(takeovers, job, &key);
+    for (size_t i = job->pending.count; i-- > 0;)
+        if (known_key_compare(&job->pending.items[i].key, &key) == 0)
+            (void)jobs_remove_pending(takeovers->jobs, job, i);
     known_claim(&job->known, claim);
     const struct known_due *due = known_find(&job->known, &key);
     schedule_close_attempt(takeovers->schedule, job, due, known_find_attempt(due, &claim->run), shape);
@@ -122,16 +115,14 @@ static void accept(struct takeovers *takeovers, struct job *job, const struct me
         .attempt = tell->claim.attempt,
         .cause = FRAME_QUEUED, // whether it is too late, the owner has judged
         .start_ms = MAX_OF(MIN_OF(tell->since_ms, takeovers->self->wall_ms), key.due_ms)};
-    if (schedule_is_waiting(job, &key) || job->pending_count >= SCHEDULE_QUEUE_MAX + PARTS_COUNT_MAX)
+    if (schedule_is_waiting(job, &key) || job->pending.count >= SCHEDULE_QUEUE_MAX + PARTS_COUNT_MAX)
         return;
     tenure_tell(&job->tenure);
     known_claim(&job->known, &tell->claim);
     const struct known_due *due = known_find(&job->known, &key);
     for (size_t i = 0; i < due->attempt_count; i++)
         due->attempts[i].is_told = run_id_equal(&due->attempts[i].run, &tell->claim.run);
-    if (!job->is_shown)
-        runner_feed_record(takeovers->self, &job->definition_id);
-    job->is_shown = true;
+    launch_show(takeovers->schedule, job);
     jobs_add_pending(job, &pending);
     schedule_job(takeovers->schedule, job);
 }

@@ -21,7 +21,7 @@
 // A job that each node sees to itself has no rank to wait for and nobody to take it from.
 static void own_each(struct takeovers *takeovers, struct job *job)
 {
-    assert(job->row && job->is_each);
+    assert(job->row && job->spec.is_per_node);
     if (!jobs_runs_on(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_trusts_clock(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_knows_zone(takeovers->jobs, job, &takeovers->self->id)) {
@@ -70,7 +70,7 @@ static bool must_wait(struct takeovers *takeovers, const struct job *job)
 // one is not named yet, but to a node that has just come itself nobody is a newcomer (job/owner_view.c).
 static bool stands_in(const struct takeovers *takeovers, const struct job *job, const struct node_id *named)
 {
-    if (job->anew != TAKEOVER_ANEW_RETURN || !fleet_takes_work(takeovers->fleet))
+    if (job->takeover.repeat_reason != TAKEOVER_ANEW_RETURN || !fleet_takes_work(takeovers->fleet))
         return false;
     const struct members_node *member = gossip_find(takeovers->fleet->gossip, named);
     return member && takeovers->self->now_ms < member->heard_since_ms + fleet_returning_ms(takeovers->fleet);
@@ -80,21 +80,21 @@ static bool stands_in(const struct takeovers *takeovers, const struct job *job, 
 static void follow(struct takeovers *takeovers, struct job *job)
 {
     struct owner_rank rank = {0}; // stays empty where it is enough to know that the job is another's
-    if (job->is_each) {
+    if (job->spec.is_per_node) {
         own_each(takeovers, job);
-        job->settles = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);
+        job->ranking.records_skips = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);
         stall_follow(takeovers->schedule, job);
         schedule_job(takeovers->schedule, job);
         return;
     }
-    if (job->anew == TAKEOVER_ANEW_RETURN || !owner_is_another(takeovers->jobs, job))
+    if (job->takeover.repeat_reason == TAKEOVER_ANEW_RETURN || !owner_is_another(takeovers->jobs, job))
         owner_rank(takeovers->jobs, job, NULL, 0, &rank);
     explain_nobody(takeovers, job, &rank);
     stall_follow(takeovers->schedule, job); // as long as this node is the one to settle what passed
     bool is_first = rank.count && node_id_equal(&rank.nodes[0], &takeovers->self->id);
-    job->settles = is_first && rank.nobody_eligible && fleet_is_settled(takeovers->fleet);
+    job->ranking.records_skips = is_first && rank.nobody_eligible && fleet_is_settled(takeovers->fleet);
     is_first = !rank.nobody_eligible && (is_first || stands_in(takeovers, job, &rank.nodes[0]));
-    if (is_first && job->tenure.role == TENURE_NOT_MINE && !job->retry_ms &&
+    if (is_first && job->tenure.role == TENURE_NOT_MINE && !job->takeover.retry_ms &&
         fleet_is_settled(takeovers->fleet) && !must_wait(takeovers, job))
         takeover_start(takeovers, job);
     else if (!is_first && job->tenure.role == TENURE_TAKING)
@@ -103,7 +103,7 @@ static void follow(struct takeovers *takeovers, struct job *job)
     if (job->tenure.role == TENURE_OWNER)
         triggers_take_up(takeovers->schedule, job); // an executor may have died
     if (job->tenure.role == TENURE_NOT_MINE)
-        job->anew = TAKEOVER_ANEW_NOT;
+        takeover_cancel_repeat(job);
     schedule_job(takeovers->schedule, job);
 }
 
@@ -139,9 +139,9 @@ void owner_work(struct takeovers *takeovers)
     while (takeovers->self->is_ready && !takeovers->self->effort.is_brief && owners->next < owners->end &&
            takeovers->self->effort.scores < OWNER_STEP_SCORES) {
         struct job *job = takeovers->jobs->by_index[owners->line[owners->next++]];
-        if (!job || !job->is_in_line)
+        if (!job || !job->ranking.is_queued)
             continue; // it was deleted; perhaps another has its place
-        job->is_in_line = false;
+        job->ranking.is_queued = false;
         if (job->row)
             follow(takeovers, job);
         takeovers->self->effort.scores += OWNER_JOB_SCORES;

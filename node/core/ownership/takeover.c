@@ -67,8 +67,8 @@ static struct message_take_job describe(const struct takeovers *takeovers, const
     struct message_take_job asked = {
         .life = job->life, .epoch_number = epoch_number, .decided_ms = INT64_MAX};
     snprintf(asked.job, sizeof asked.job, "%s", job->name);
-    for (size_t i = 0; i < job->slot_count; i++)
-        asked.decided_ms = MIN_OF(asked.decided_ms, job->slots[i].decided_ms);
+    for (size_t i = 0; i < job->trigger_count; i++)
+        asked.decided_ms = MIN_OF(asked.decided_ms, job->triggers[i].cursor.decided_ms);
     asked.open_count = takeover_find_open(takeovers, job, asked.open);
     return asked;
 }
@@ -77,16 +77,16 @@ static struct message_take_job describe(const struct takeovers *takeovers, const
 
 static void forget_asked(struct job *job)
 {
-    free(job->asked);
-    job->asked = NULL;
-    job->asked_count = job->asked_capacity = 0;
+    free(job->takeover.peers);
+    job->takeover.peers = NULL;
+    job->takeover.peer_count = job->takeover.peer_capacity = 0;
 }
 
-static struct jobs_asked *find_asked(const struct job *job, const struct node_id *id)
+static struct job_takeover_peer *find_asked(const struct job *job, const struct node_id *id)
 {
-    for (size_t i = 0; i < job->asked_count; i++)
-        if (node_id_equal(&job->asked[i].id, id))
-            return &job->asked[i];
+    for (size_t i = 0; i < job->takeover.peer_count; i++)
+        if (node_id_equal(&job->takeover.peers[i].id, id))
+            return &job->takeover.peers[i];
     return NULL;
 }
 
@@ -95,7 +95,7 @@ bool takeover_asks(const struct job *job, const struct node_id *id)
     return find_asked(job, id) != NULL;
 }
 
-static bool is_awaited(const struct takeovers *takeovers, const struct jobs_asked *asked)
+static bool is_awaited(const struct takeovers *takeovers, const struct job_takeover_peer *asked)
 {
     return !asked->answered && !fleet_is_gone(takeovers->fleet, &asked->id);
 }
@@ -103,20 +103,21 @@ static bool is_awaited(const struct takeovers *takeovers, const struct jobs_aske
 static void note_unsent(struct takeovers *takeovers, struct job *job)
 {
     takeovers->is_urgent |= job->tenure.epoch.number > 1;
-    if (job->has_unsent)
+    if (job->takeover.has_unsent)
         return;
     if (!takeovers->unsent_count)
         takeovers->flush_ms = takeovers->self->now_ms + TAKEOVER_GATHER_MS;
     *APPEND(takeovers->unsent, takeovers->unsent_count, takeovers->unsent_capacity) = job->index;
-    job->has_unsent = true;
+    job->takeover.has_unsent = true;
 }
 
 static void ask_up_to(struct takeovers *takeovers, struct job *job, const struct node_id *id, size_t count)
 {
     if (node_id_equal(id, &takeovers->self->id) || node_id_is_zero(id) || find_asked(job, id) ||
-        job->asked_count >= count)
+        job->takeover.peer_count >= count)
         return;
-    *APPEND(job->asked, job->asked_count, job->asked_capacity) = (struct jobs_asked){.id = *id};
+    *APPEND(job->takeover.peers, job->takeover.peer_count, job->takeover.peer_capacity) =
+        (struct job_takeover_peer){.id = *id};
     note_unsent(takeovers, job);
 }
 
@@ -128,7 +129,7 @@ static void ask(struct takeovers *takeovers, struct job *job, const struct node_
 // Whoever was handed an attempt may start it until it has answered (rule 8).
 static void ask_executors(struct takeovers *takeovers, struct job *job)
 {
-    size_t count = job->asked_count;
+    size_t count = job->takeover.peer_count;
     for (size_t i = 0; i < job->known.count; i++) {
         const struct known_due *due = &job->known.items[i];
         for (size_t k = 0; k < due->attempt_count; k++) {
@@ -138,15 +139,15 @@ static void ask_executors(struct takeovers *takeovers, struct job *job)
                 ask_up_to(takeovers, job, &attempt->executor, JOBS_ASKED_MAX + PARTS_COUNT_MAX);
         }
     }
-    for (size_t i = count; i < job->asked_count; i++)
-        job->asked[i].is_executor = true;
+    for (size_t i = count; i < job->takeover.peer_count; i++)
+        job->takeover.peers[i].is_executor = true;
 }
 
 static size_t count_executors_asked(const struct job *job)
 {
     size_t count = 0;
-    for (size_t i = 0; i < job->asked_count; i++)
-        count += job->asked[i].is_executor;
+    for (size_t i = 0; i < job->takeover.peer_count; i++)
+        count += job->takeover.peers[i].is_executor;
     return count;
 }
 
@@ -172,18 +173,19 @@ static void ask_keepers(struct takeovers *takeovers, struct job *job)
 static void begin(struct takeovers *takeovers, struct job *job)
 {
     tenure_take(&job->tenure, &takeovers->self->id);
-    job->known.take++;
+    known_begin_takeover(&job->known);
     takeover_write_promise(takeovers, job);
 }
 
 static void note_previous(const struct takeovers *takeovers, struct job *job, const struct node_id *previous)
 {
-    job->tenure.was_elsewhere |= !node_id_is_zero(previous) && !node_id_equal(previous, &takeovers->self->id);
+    job->takeover.was_owned_elsewhere |=
+        !node_id_is_zero(previous) && !node_id_equal(previous, &takeovers->self->id);
 }
 
 void takeover_start(struct takeovers *takeovers, struct job *job)
 {
-    assert(job->row && !job->is_each && job->tenure.role != TENURE_OWNER);
+    assert(job->row && !job->spec.is_per_node && job->tenure.role != TENURE_OWNER);
     struct node_id previous = job->tenure.promised.node;
     note_previous(takeovers, job, &previous);
     if (job->tenure.is_told)
@@ -198,20 +200,21 @@ void takeover_start(struct takeovers *takeovers, struct job *job)
 static void tell(struct takeovers *takeovers, const struct job *job)
 {
     static const char *const why[] = {"", ": a node came back", ": more was told of it"};
-    if (job->asked_count)
+    if (job->takeover.peer_count)
         story_add(takeovers->self, job, NULL, STORY_TOOK "%s, epoch %llu, having asked %zu node%s%s",
-                  job->anew ? "anew" : "over", (unsigned long long)job->tenure.epoch.number, job->asked_count,
-                  job->asked_count == 1 ? "" : "s", why[job->anew]);
+                  job->takeover.repeat_reason ? "anew" : "over", (unsigned long long)job->tenure.epoch.number,
+                  job->takeover.peer_count, job->takeover.peer_count == 1 ? "" : "s",
+                  why[job->takeover.repeat_reason]);
 }
 
 static void complete(struct takeovers *takeovers, struct job *job)
 {
-    takeovers->self->meter.takeovers += job->tenure.was_elsewhere && !job->anew;
-    job->tenure.was_elsewhere = false;
+    takeovers->self->meter.takeovers += job->takeover.was_owned_elsewhere && !job->takeover.repeat_reason;
+    job->takeover.was_owned_elsewhere = false;
     tenure_complete(&job->tenure);
     provisional_write_job(takeovers->ledger, job->name);
     tell(takeovers, job);
-    job->round = job->anew = 0;
+    job->takeover.round = job->takeover.repeat_reason = 0;
     forget_asked(job);
     triggers_take_up(takeovers->schedule, job);
     schedule_job(takeovers->schedule, job); // starts at the end of this step: a pause may come with it
@@ -230,10 +233,11 @@ static bool has_news(const struct takeovers *takeovers, const struct job *job)
 // The same nodes are asked again, about all that is known to be open by now.
 static void next_round(struct takeovers *takeovers, struct job *job)
 {
-    job->round++;
+    job->takeover.round++;
     begin(takeovers, job);
-    for (size_t i = 0; i < job->asked_count; i++)
-        job->asked[i] = (struct jobs_asked){.id = job->asked[i].id, .is_executor = job->asked[i].is_executor};
+    for (size_t i = 0; i < job->takeover.peer_count; i++)
+        job->takeover.peers[i] = (struct job_takeover_peer){
+            .id = job->takeover.peers[i].id, .is_executor = job->takeover.peers[i].is_executor};
     note_unsent(takeovers, job);
     takeover_check(takeovers, job);
 }
@@ -243,10 +247,10 @@ void takeover_check(struct takeovers *takeovers, struct job *job)
     if (job->tenure.role != TENURE_TAKING)
         return;
     ask_executors(takeovers, job);
-    for (size_t i = 0; i < job->asked_count; i++)
-        if (is_awaited(takeovers, &job->asked[i]))
+    for (size_t i = 0; i < job->takeover.peer_count; i++)
+        if (is_awaited(takeovers, &job->takeover.peers[i]))
             return;
-    if (job->round < TAKEOVER_ROUND_MAX && has_news(takeovers, job))
+    if (job->takeover.round < TAKEOVER_ROUND_MAX && has_news(takeovers, job))
         next_round(takeovers, job);
     else
         complete(takeovers, job);
@@ -257,10 +261,15 @@ void takeover_drop(struct takeovers *takeovers, struct job *job)
     coalesce_write_job(takeovers->runs, job->name);
     tenure_end(&job->tenure);
     known_clear_running(&job->known);
-    job->round = job->anew = 0;
+    job->takeover.round = job->takeover.repeat_reason = 0;
     forget_asked(job);
     jobs_clear_pending(takeovers->jobs, job); // every attempt that does not run is given up for ever
     schedule_job(takeovers->schedule, job);
+}
+
+void takeover_cancel_repeat(struct job *job)
+{
+    job->takeover.repeat_reason = TAKEOVER_ANEW_NOT;
 }
 
 void takeover_drop_all(struct takeovers *takeovers)
@@ -275,22 +284,22 @@ void takeover_again(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++) {
         struct job *job = takeovers->jobs->items[i];
-        bool is_each = job->row && job->is_each;
+        bool is_each = job->row && job->spec.is_per_node;
         if (job->tenure.role == TENURE_NOT_MINE || is_each)
             continue;
-        bool was_owner = job->tenure.role == TENURE_OWNER || job->anew;
+        bool was_owner = job->tenure.role == TENURE_OWNER || job->takeover.repeat_reason;
         takeover_drop(takeovers, job);
-        job->anew = was_owner ? TAKEOVER_ANEW_RETURN : TAKEOVER_ANEW_NOT;
+        job->takeover.repeat_reason = was_owner ? TAKEOVER_ANEW_RETURN : TAKEOVER_ANEW_NOT;
         owner_job(takeovers->jobs, job);
     }
 }
 
 // Of the job in this place of the line; it may have been deleted. `to` NULL: anybody who is to be asked.
-static struct jobs_asked *find_unsent(struct takeovers *takeovers, const struct job *job,
-                                      const struct node_id *to)
+static struct job_takeover_peer *find_unsent(struct takeovers *takeovers, const struct job *job,
+                                             const struct node_id *to)
 {
-    for (size_t i = 0; job && job->tenure.role == TENURE_TAKING && i < job->asked_count; i++) {
-        struct jobs_asked *asked = &job->asked[i];
+    for (size_t i = 0; job && job->tenure.role == TENURE_TAKING && i < job->takeover.peer_count; i++) {
+        struct job_takeover_peer *asked = &job->takeover.peers[i];
         if (!asked->sent && (!to || node_id_equal(&asked->id, to)) && is_awaited(takeovers, asked))
             return asked;
     }
@@ -311,7 +320,7 @@ static void send_takes(struct takeovers *takeovers, const struct node_id *to,
 }
 
 // Who knows of much lower epochs only is led to this one in steps.
-static uint64_t number_for(const struct job *job, const struct jobs_asked *asked)
+static uint64_t number_for(const struct job *job, const struct job_takeover_peer *asked)
 {
     return asked->step ? asked->step : job->tenure.epoch.number;
 }
@@ -332,7 +341,7 @@ static void ask_node(struct takeovers *takeovers, size_t from, const struct node
     size_t count = 0, capacity = 0, room = room_at(takeovers, to);
     for (size_t i = from; i < takeovers->unsent_count && count < room; i++) {
         const struct job *job = takeovers->jobs->by_index[takeovers->unsent[i]];
-        struct jobs_asked *asked = find_unsent(takeovers, job, to);
+        struct job_takeover_peer *asked = find_unsent(takeovers, job, to);
         if (!asked)
             continue;
         asked->sent = true;
@@ -352,9 +361,10 @@ static void ask_node(struct takeovers *takeovers, size_t from, const struct node
 // False: somebody is still to be asked about the job in this place of the line.
 static bool ask_all(struct takeovers *takeovers, size_t at, const struct job *job)
 {
-    for (size_t i = 0; job && i < job->asked_count; i++)
-        if (find_unsent(takeovers, job, &job->asked[i].id) && room_at(takeovers, &job->asked[i].id))
-            ask_node(takeovers, at, &job->asked[i].id);
+    for (size_t i = 0; job && i < job->takeover.peer_count; i++)
+        if (find_unsent(takeovers, job, &job->takeover.peers[i].id) &&
+            room_at(takeovers, &job->takeover.peers[i].id))
+            ask_node(takeovers, at, &job->takeover.peers[i].id);
     return !find_unsent(takeovers, job, NULL);
 }
 
@@ -388,14 +398,14 @@ void takeover_flush(struct takeovers *takeovers)
         if (!ask_all(takeovers, i, job))
             takeovers->unsent[kept++] = takeovers->unsent[i];
         else if (job)
-            job->has_unsent = false;
+            job->takeover.has_unsent = false;
     }
     takeovers->unsent_count = kept;
     takeovers->resume_ms = kept ? takeovers->self->now_ms + TAKEOVER_GATHER_MS : 0;
     takeovers->is_urgent = false;
 }
 
-static void ask_again(struct takeovers *takeovers, struct job *job, struct jobs_asked *asked)
+static void ask_again(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *asked)
 {
     if (asked->sent && asked->tries < TAKEOVER_SILENT_TRIES)
         asked->tries++;
@@ -408,13 +418,13 @@ static void ask_again(struct takeovers *takeovers, struct job *job, struct jobs_
 void takeover_anew(struct takeovers *takeovers, struct job *job)
 {
     takeover_drop(takeovers, job);
-    job->anew = TAKEOVER_ANEW_NEWS;
+    job->takeover.repeat_reason = TAKEOVER_ANEW_NEWS;
     takeover_start(takeovers, job);
 }
 
 static void look(struct takeovers *takeovers, struct job *job)
 {
-    if (job->tenure.role == TENURE_OWNER && job->row && !job->is_each && has_news(takeovers, job))
+    if (job->tenure.role == TENURE_OWNER && job->row && !job->spec.is_per_node && has_news(takeovers, job))
         takeover_anew(takeovers, job);
     else
         owner_job(takeovers->jobs, job);
@@ -427,16 +437,16 @@ void takeover_tick(struct takeovers *takeovers)
 
 void takeover_keep_job(struct takeovers *takeovers, struct job *job)
 {
-    for (size_t k = 0; job->tenure.role == TENURE_TAKING && k < job->asked_count; k++)
-        if (is_awaited(takeovers, &job->asked[k]))
-            ask_again(takeovers, job, &job->asked[k]);
+    for (size_t k = 0; job->tenure.role == TENURE_TAKING && k < job->takeover.peer_count; k++)
+        if (is_awaited(takeovers, &job->takeover.peers[k]))
+            ask_again(takeovers, job, &job->takeover.peers[k]);
     takeover_check(takeovers, job);
-    if (job->retry_ms && takeovers->self->now_ms >= job->retry_ms) {
-        job->retry_ms = 0;
+    if (job->takeover.retry_ms && takeovers->self->now_ms >= job->takeover.retry_ms) {
+        job->takeover.retry_ms = 0;
         owner_job(takeovers->jobs, job);
     }
-    if (job->look_ms && takeovers->self->now_ms >= job->look_ms) {
-        job->look_ms = 0;
+    if (job->ranking.recheck_ms && takeovers->self->now_ms >= job->ranking.recheck_ms) {
+        owner_cancel_recheck(job);
         look(takeovers, job);
     }
 }
@@ -451,7 +461,7 @@ static void refused(struct takeovers *takeovers, struct job *job, const struct m
         higher = (struct ledger_epoch){.number = job->tenure.epoch.number + TAKEOVER_LEAP_MAX};
     tenure_hear(&job->tenure, &higher);
     takeover_drop(takeovers, job);
-    job->retry_ms = takeovers->self->now_ms + 1000 + random_below(&takeovers->self->random, 1000);
+    job->takeover.retry_ms = takeovers->self->now_ms + 1000 + random_below(&takeovers->self->random, 1000);
 }
 
 static void merge(struct takeovers *takeovers, struct job *job, const struct message_taken_job *taken)
@@ -459,10 +469,10 @@ static void merge(struct takeovers *takeovers, struct job *job, const struct mes
     assert(job->tenure.role == TENURE_TAKING);
     for (size_t i = 0; i < taken->cursor_count; i++) {
         const struct message_cursor *cursor = &taken->cursors[i];
-        if (cursor->trigger < job->slot_count && cursor->schedule_version == job->schedule_version &&
+        if (cursor->trigger < job->trigger_count && cursor->schedule_version == job->spec.schedule_version &&
             cursor->decided_ms <= takeovers->self->wall_ms + LEARN_AHEAD_MS)
-            job->slots[cursor->trigger].decided_ms = MAX_OF(
-                job->slots[cursor->trigger].decided_ms, MIN_OF(cursor->decided_ms, takeovers->self->wall_ms));
+            cursor_merge(&job->triggers[cursor->trigger].cursor,
+                         MIN_OF(cursor->decided_ms, takeovers->self->wall_ms));
     }
     for (size_t i = 0; i < taken->running_count; i++)
         known_mark_running(&job->known, &taken->running[i], &job->tenure.epoch);
@@ -472,7 +482,8 @@ static void merge(struct takeovers *takeovers, struct job *job, const struct mes
 }
 
 // It promised up to this number. False: there is nothing more to ask.
-static bool step(struct takeovers *takeovers, struct job *job, struct jobs_asked *asked, uint64_t known)
+static bool step(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *asked,
+                 uint64_t known)
 {
     uint64_t number = job->tenure.epoch.number - known > TAKEOVER_LEAP_MAX ? known + TAKEOVER_LEAP_MAX
                                                                            : job->tenure.epoch.number;
@@ -490,7 +501,7 @@ static void answered(struct takeovers *takeovers, const struct node_id *from,
                      const struct message_taken_job *taken)
 {
     struct job *job = jobs_find(takeovers->jobs, taken->job);
-    struct jobs_asked *asked = job && job->tenure.role == TENURE_TAKING ? find_asked(job, from) : NULL;
+    struct job_takeover_peer *asked = job && job->tenure.role == TENURE_TAKING ? find_asked(job, from) : NULL;
     if (!asked || job->life != taken->life || number_for(job, asked) != taken->asked_number)
         return;
     bool is_promised =

@@ -160,6 +160,8 @@ void takeover_check(struct takeovers *takeovers, struct job *job);
 // This node neither owns nor takes the job any more, and gives up for ever what waits for a run here.
 void takeover_drop(struct takeovers *takeovers, struct job *job);
 void takeover_anew(struct takeovers *takeovers, struct job *job); // drops it and takes it again
+// Forgets why the takeover was to be repeated: the job has gone to another node instead.
+void takeover_cancel_repeat(struct job *job);
 // Drops all jobs: this node is owner of nothing until it has taken again.
 void takeover_drop_all(struct takeovers *takeovers);
 // A node returned, and may have promised to others: what is owned or being taken is taken anew.

@@ -114,13 +114,13 @@ static enum promise judge(struct takeovers *takeovers, struct job *job, const st
 
 static void promise(struct takeovers *takeovers, struct job *job, const struct ledger_epoch *epoch)
 {
-    assert(job->row && !job->is_each);
+    assert(job->row && !job->spec.is_per_node);
     stall_hand_over(takeovers->schedule, job);
     if (job->tenure.role != TENURE_NOT_MINE || job->tenure.is_told)
         takeover_drop(takeovers, job);
     // Not for the same node: who asks again and again would never be looked after.
     if (!node_id_equal(&job->tenure.promised.node, &epoch->node))
-        job->look_ms = 0;
+        owner_cancel_recheck(job);
     tenure_promise(&job->tenure, epoch);
     owner_look_later(takeovers->jobs, job);
     takeover_write_promise(takeovers, job);
@@ -199,8 +199,8 @@ static void look_at_history(struct takeovers *takeovers, struct takeover_answer 
     const struct takeover_item *item = &answer->items[index];
     struct effect_query query = {.kind = EFFECT_QUERY_DUE};
     int64_t decided_ms = INT64_MIN;
-    for (size_t i = 0; i < job->slot_count; i++)
-        decided_ms = MAX_OF(decided_ms, job->slots[i].decided_ms);
+    for (size_t i = 0; i < job->trigger_count; i++)
+        decided_ms = MAX_OF(decided_ms, job->triggers[i].cursor.decided_ms);
     if (decided_ms <= item->asked.decided_ms || !tells_history(takeovers, &item->previous_owner))
         return;
     query.since_ms = MAX_OF(item->asked.decided_ms + 1, takeovers->self->wall_ms - TAKEOVER_HISTORY_MS);
@@ -280,7 +280,8 @@ static struct job *find_asked(const struct takeovers *takeovers, const struct ta
 {
     struct job *job = jobs_find(takeovers->jobs, asking->asked.job);
     bool is_there = job && job->row && job->life == asking->asked.life;
-    return is_there && !job->is_each && jobs_runs_on(takeovers->jobs, job, &asking->from) ? job : NULL;
+    return is_there && !job->spec.is_per_node && jobs_runs_on(takeovers->jobs, job, &asking->from) ? job
+                                                                                                   : NULL;
 }
 
 static void answer_take(struct takeovers *takeovers, const struct node_id *from,
@@ -476,13 +477,13 @@ struct told {
 // Claims that a broken disk did not keep are known to nobody else, it may be. What the last of them would
 // have started is told as if it had never been claimed: whoever does have them goes by that.
 static int64_t decided_ms(const struct takeovers *takeovers, const struct job *job,
-                          const struct jobs_slot *slot)
+                          const struct trigger_state *slot)
 {
-    int64_t decided_ms = slot->decided_ms;
+    int64_t decided_ms = slot->cursor.decided_ms;
     for (size_t i = job->known.count;
          takeovers->self->storage == EVENT_STORAGE_FAILED && i-- > 0;) { // by due time
         const struct known_due *due = &job->known.items[i];
-        if (due->key.trigger != slot->trigger || due->key.schedule_version != job->schedule_version)
+        if (due->key.trigger != slot->trigger || due->key.schedule_version != job->spec.schedule_version)
             continue;
         if (due->status != LEDGER_OPEN || takeover_is_running_here(takeovers, due))
             break;
@@ -495,10 +496,10 @@ static void tell_cursors(const struct takeovers *takeovers, struct told *told,
                          struct message_taken_job *taken, const struct job *job, int64_t after_ms)
 {
     taken->cursors = &told->cursors[told->cursor_count];
-    for (size_t i = 0; i < job->slot_count && taken->cursor_count < LIMIT_TRIGGER_COUNT_MAX; i++) {
-        const struct message_cursor cursor = {.schedule_version = job->schedule_version,
-                                              .trigger = job->slots[i].trigger,
-                                              .decided_ms = decided_ms(takeovers, job, &job->slots[i])};
+    for (size_t i = 0; i < job->trigger_count && taken->cursor_count < LIMIT_TRIGGER_COUNT_MAX; i++) {
+        const struct message_cursor cursor = {.schedule_version = job->spec.schedule_version,
+                                              .trigger = job->triggers[i].trigger,
+                                              .decided_ms = decided_ms(takeovers, job, &job->triggers[i])};
         if (cursor.decided_ms > after_ms)
             taken->cursors[taken->cursor_count++] = cursor;
     }

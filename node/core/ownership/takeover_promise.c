@@ -65,6 +65,7 @@ void takeover_remember(struct takeovers *takeovers, struct job *job)
 {
     size_t at;
     tenure_begin(&job->tenure, &(struct ledger_epoch){0});
+    job->takeover.was_owned_elsewhere = false;
     note_come(takeovers, job->name);
     if (!sorted_find(SORTED(takeovers->promises, takeovers->promise_count, compare), job->name, &at))
         return;
@@ -110,27 +111,27 @@ static bool is_named_first(struct takeovers *takeovers, const struct job *job, c
     return rank.count && node_id_equal(&rank.nodes[0], node);
 }
 
-static bool is_over(const struct takeovers *takeovers, const struct jobs_early *early)
+static bool is_over(const struct takeovers *takeovers, const struct job_early_takeover *early)
 {
     return takeovers->self->now_ms - early->since_ms >= TAKEOVER_EARLY_AGAIN_MS;
 }
 
 // Where this node is noted, or may be; NULL: too many others are.
-static struct jobs_early *find_early(const struct takeovers *takeovers, struct job *job,
-                                     const struct node_id *taker)
+static struct job_early_takeover *find_early(const struct takeovers *takeovers, struct job *job,
+                                             const struct node_id *taker)
 {
-    struct jobs_early *found = NULL;
-    if (!job->early)
-        job->early = base_alloc(JOBS_EARLY_MAX, sizeof *job->early);
+    struct job_early_takeover *found = NULL;
+    if (!job->takeover.early)
+        job->takeover.early = base_alloc(JOBS_EARLY_MAX, sizeof *job->takeover.early);
     for (size_t i = 0; i < JOBS_EARLY_MAX; i++) {
-        struct jobs_early *early = &job->early[i];
+        struct job_early_takeover *early = &job->takeover.early[i];
         if (early->count && !is_over(takeovers, early) && node_id_equal(&early->id, taker))
             return early;
         if (!early->count || is_over(takeovers, early))
             found = early;
     }
     if (found)
-        *found = (struct jobs_early){.id = *taker, .since_ms = takeovers->self->now_ms};
+        *found = (struct job_early_takeover){.id = *taker, .since_ms = takeovers->self->now_ms};
     return found;
 }
 
@@ -144,7 +145,7 @@ bool takeover_is_turn(struct takeovers *takeovers, struct job *job, const struct
         return true;
     if (!fleet_may_own(takeovers->fleet, taker)) // it has not said that it is there, and takes work
         return false;
-    struct jobs_early *early = find_early(takeovers, job, taker);
+    struct job_early_takeover *early = find_early(takeovers, job, taker);
     if (!early || takeovers->self->now_ms - early->since_ms >= TAKEOVER_EARLY_MS ||
         early->count >= TAKEOVER_EARLY_COUNT_MAX)
         return false;

@@ -70,7 +70,7 @@ struct effect_query anti_entropy_query(const struct ledger *ledger, enum effect_
 bool anti_entropy_is_each(const struct ledger *ledger, const char *name)
 {
     const struct job *job = jobs_find(ledger->jobs, name);
-    return job && job->is_each;
+    return job && job->spec.is_per_node;
 }
 
 // In a large fleet not all at once: all that have something to tell tell it to the same few.

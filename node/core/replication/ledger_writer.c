@@ -65,13 +65,13 @@ void ledger_writer_note_result(struct job *job, const struct ledger_result *resu
         streak_result(job->streak, result);
     int64_t at_ms = result->status == LEDGER_DENIED ? result->ended_ms : result->started_ms;
     if (!is_part)
-        jobs_note_last(&job->last, result->status,
+        jobs_note_last(&job->outcomes.last, result->status,
                        result->occurrence.due_ms ? result->occurrence.due_ms : at_ms);
     for (uint32_t i = 0; tells_length && i < result->count; i++) {
         int64_t ended_ms = ledger_result_ended_ms(result, i);
         int64_t took_ms =
             ended_ms - ledger_result_started_ms(result, i) - (i ? 0 : (int64_t)result->usage.frozen_ms);
-        estimate_learn(&job->estimate, (uint64_t)MAX_OF(took_ms, 0), ended_ms);
+        estimate_learn(&job->outcomes.estimate, (uint64_t)MAX_OF(took_ms, 0), ended_ms);
     }
 }
 
@@ -115,11 +115,17 @@ void ledger_writer_note_verdict(struct job *job, const struct ledger_verdict *ve
         return;
     if (job->streak)
         streak_verdict(job->streak, verdict);
-    jobs_note_last(&job->last, verdict->status, verdict->last_due_ms ? verdict->last_due_ms : verdict->at_ms);
+    jobs_note_last(&job->outcomes.last, verdict->status,
+                   verdict->last_due_ms ? verdict->last_due_ms : verdict->at_ms);
 }
 
 void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cursor)
 {
     assert(cursor->life % 2 == 1); // others refuse what is said of a deleted job
     *APPEND(ledger->writer.cursors, ledger->writer.cursor_count, ledger->writer.cursor_capacity) = *cursor;
+}
+
+void ledger_writer_reset_job(struct job *job)
+{
+    job->outcomes.estimate = (struct estimate){0};
 }

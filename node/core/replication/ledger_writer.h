@@ -41,4 +41,6 @@ void ledger_writer_note_verdict(struct job *job, const struct ledger_verdict *ve
 void ledger_writer_write_verdict(struct ledger *ledger, const struct ledger_verdict *verdict);
 void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cursor);
 
+void ledger_writer_reset_job(struct job *job); // for a new incarnation: forgets the duration estimate
+
 #endif

@@ -50,15 +50,14 @@ bool replication_add_holder(const struct ledger *ledger, const struct node_id *i
 bool replication_find_keepers(struct ledger *ledger, const char *name, struct owner_rank *ret_rank)
 {
     const struct job *job = jobs_find(ledger->jobs, name);
-    struct job gone = {.name = name};
     if (job && job->row) {
         owner_rank(ledger->jobs, job, NULL, 0, ret_rank);
         return true;
     }
-    gone.row = jobs_row(ledger->jobs, name);
-    if (!gone.row)
+    struct table_job *row = jobs_row(ledger->jobs, name);
+    if (!row)
         return false;
-    gone.life = gone.row->life - (gone.row->life % 2 == 0);
+    const struct job gone = {.name = name, .row = row, .life = row->life - (row->life % 2 == 0)};
     owner_rank(ledger->jobs, &gone, NULL, 0, ret_rank);
     return true;
 }

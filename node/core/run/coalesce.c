@@ -28,9 +28,10 @@ void coalesce_deinit(struct coalesce *held)
 
 uint64_t coalesce_step_ms(const struct job *job, const struct known_key *key)
 {
-    bool is_of_schedule = key->schedule_version == job->schedule_version && key->trigger < job->slot_count &&
-                          hash_is_zero(&key->cause) && !jobs_is_part(job, &key->target);
-    return is_of_schedule ? job->slots[key->trigger].block_step_ms : 0;
+    bool is_of_schedule = key->schedule_version == job->spec.schedule_version &&
+                          key->trigger < job->trigger_count && hash_is_zero(&key->cause) &&
+                          !jobs_is_part(job, &key->target);
+    return is_of_schedule ? job->triggers[key->trigger].block_step_ms : 0;
 }
 
 static void begin(struct runs *runs)

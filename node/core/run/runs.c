@@ -75,8 +75,21 @@ struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job
     const struct definition *definition = jobs_definition(runs->jobs, job);
     log_init(&run->log, id, job->name, definition ? definition->output_limit_bytes : 0);
     *place = run;
-    job->live++;
+    job->run_count++;
     return run;
+}
+
+void runs_uncount(struct job *job)
+{
+    assert(job->run_count > 0);
+    job->run_count--;
+}
+
+void runs_recount(const struct runs *runs, struct job *job)
+{
+    job->run_count = 0;
+    for (size_t i = 0; i < runs->count; i++)
+        job->run_count += runs->items[i]->life == job->life && strcmp(runs->items[i]->job, job->name) == 0;
 }
 
 void runs_remove(struct runs *runs, struct run *run)

@@ -91,8 +91,12 @@ void runs_deinit(struct runs *runs);
 struct run *runs_find(const struct runs *runs, const struct run_id *id); // NULL: it is over, or ran elsewhere
 bool runs_has(const struct runs *runs, const struct run_id *id);         // so it is until its end is durable
 struct run *runs_find_query(const struct runs *runs, uint64_t query);    // whose log this query reads
-// A run that is not here yet. job.live counts it; to count it down again is for the caller.
+// Adds a run with a new id and counts it in job.run_count. Call runs_uncount() once its end is handled.
 struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job);
+void runs_uncount(struct job *job);
+// Recomputes job.run_count after the incarnation changed. Runs of other incarnations do not count, but an
+// earlier incarnation comes back if the operator who deleted it is revoked.
+void runs_recount(const struct runs *runs, struct job *job);
 void runs_remove(struct runs *runs, struct run *run);
 struct run_name runs_name_of(const struct run *run);
 void runs_signal(struct runs *runs, const struct run *run, enum frame_signal action);

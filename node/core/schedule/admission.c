@@ -18,8 +18,8 @@ static struct queue_entry *add(struct schedule *schedule, const struct job *job,
 {
     static const struct definition none = {0};
     const struct definition *definition = job->row ? jobs_definition(schedule->jobs, job) : &none;
-    bool is_guess = !definition->length_ms && !job->estimate.ended_ms;
-    uint64_t learnt_ms = is_guess ? ADMISSION_UNKNOWN_MS : job->estimate.mean_ms;
+    bool is_guess = !definition->length_ms && !job->outcomes.estimate.ended_ms;
+    uint64_t learnt_ms = is_guess ? ADMISSION_UNKNOWN_MS : job->outcomes.estimate.mean_ms;
     const struct queue_wish wish = {
         .came_ms = (int64_t)schedule->self->now_ms - (schedule->self->wall_ms - due_ms),
         .length_ms = definition->length_ms ? definition->length_ms : learnt_ms,
@@ -32,10 +32,8 @@ static struct queue_entry *add(struct schedule *schedule, const struct job *job,
 void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
     assert(!pending->entry && tenure_may_start(&job->tenure));
-    pending->entry = add(schedule, job, pending->start_ms);
-    pending->entry->owner = job;
+    jobs_enter_queue(job, pending, add(schedule, job, pending->start_ms));
     permits_add(schedule->permits, job, pending->entry, pending->start_ms);
-    job->queued++;
     schedule->dispatch.has_newcomers = true;
 }
 
@@ -88,7 +86,7 @@ void admission_give_up(struct schedule *schedule, struct job *job, const struct 
 {
     uint64_t limit_ms = jobs_definition(schedule->jobs, job)->wait_limit_ms;
     char limit[DURATION_TEXT_SIZE], reason[DURATION_TEXT_SIZE + NAME_JOB_ROOM + 64];
-    bool is_held = jobs_definition(schedule->jobs, job)->when.count && !job->live;
+    bool is_held = jobs_definition(schedule->jobs, job)->when.count && !job->run_count;
     const char *before = is_held ? "its conditions" : "the run before it";
     duration_print(limit_ms ? limit_ms : (uint64_t)DEFINITION_WAIT_LIMIT_MS_MAX, limit);
     snprintf(reason, sizeof reason, "wait limit: waited %s for %s", limit,

@@ -11,7 +11,7 @@
 #include "node/core/self/self.h"
 #include "proto/ledger.h"
 
-static void write_stretch(struct schedule *schedule, struct job *job, struct jobs_slot *slot)
+static void write_stretch(struct schedule *schedule, struct job *job, struct trigger_state *slot)
 {
     struct blackout *barred = slot->barred;
     assert(barred->written < barred->count && barred->first_ms <= barred->last_ms);
@@ -28,10 +28,10 @@ static void write_stretch(struct schedule *schedule, struct job *job, struct job
     *meter_outcome(&schedule->self->meter, verdict.status, verdict.reason) -= barred->written;
     watch_verdict(&schedule->answers->watch, job, &verdict);
     barred->written = barred->count;
-    slot->decided_ms = MAX_OF(slot->decided_ms, barred->last_ms);
+    cursor_merge(&slot->cursor, barred->last_ms);
 }
 
-static void end_stretch(struct schedule *schedule, struct job *job, struct jobs_slot *slot)
+static void end_stretch(struct schedule *schedule, struct job *job, struct trigger_state *slot)
 {
     struct blackout *barred = slot->barred;
     if (barred->written < barred->count && job->tenure.role == TENURE_OWNER)
@@ -44,9 +44,9 @@ bool barred_is(struct schedule *schedule, struct job *job, uint16_t trigger, int
     const char *reason = blackout_reason(job, trigger, at_ms);
     if (!reason)
         return false;
-    struct jobs_slot *slot = &job->slots[trigger];
+    struct trigger_state *slot = &job->triggers[trigger];
     struct blackout *barred = slot->barred;
-    if (at_ms <= slot->decided_ms || (barred->count && at_ms <= barred->last_ms))
+    if (at_ms <= slot->cursor.decided_ms || (barred->count && at_ms <= barred->last_ms))
         return true;
     if (barred->count && barred->reason != reason)
         end_stretch(schedule, job, slot);
@@ -60,7 +60,7 @@ bool barred_is(struct schedule *schedule, struct job *job, uint16_t trigger, int
     return true;
 }
 
-static void look(struct schedule *schedule, struct job *job, struct jobs_slot *slot)
+static void look(struct schedule *schedule, struct job *job, struct trigger_state *slot)
 {
     struct blackout *barred = slot->barred;
     if (!barred->count)
@@ -76,7 +76,7 @@ static void look(struct schedule *schedule, struct job *job, struct jobs_slot *s
 
 void barred_tick(struct schedule *schedule, struct job *job)
 {
-    for (size_t i = 0; job->row && i < job->slot_count; i++)
-        if (job->slots[i].barred)
-            look(schedule, job, &job->slots[i]);
+    for (size_t i = 0; job->row && i < job->trigger_count; i++)
+        if (job->triggers[i].barred)
+            look(schedule, job, &job->triggers[i]);
 }

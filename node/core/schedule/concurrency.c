@@ -14,8 +14,9 @@
 static size_t count_before(const struct job *job, const struct jobs_pending *pending)
 {
     size_t count = 0;
-    for (size_t i = 0; i < job->pending_count && count <= SCHEDULE_QUEUE_MAX; i++)
-        count += job->pending[i].cause == FRAME_QUEUED && job->pending[i].start_ms <= pending->start_ms;
+    for (size_t i = 0; i < job->pending.count && count <= SCHEDULE_QUEUE_MAX; i++)
+        count += job->pending.items[i].cause == FRAME_QUEUED &&
+                 job->pending.items[i].start_ms <= pending->start_ms;
     return count;
 }
 
@@ -27,9 +28,9 @@ static bool runs_backfill_only(const struct schedule *schedule, const struct job
         const struct run *run = schedule->runs->items[i];
         count += run->life == job->life && known_is_backfill(&run->key) && strcmp(run->job, job->name) == 0;
     }
-    for (size_t i = 0; job->queued && i < job->pending_count; i++)
-        count += job->pending[i].entry && known_is_backfill(&job->pending[i].key);
-    return count > 0 && count >= job->live + job->queued;
+    for (size_t i = 0; job->pending.queued_count && i < job->pending.count; i++)
+        count += job->pending.items[i].entry && known_is_backfill(&job->pending.items[i].key);
+    return count > 0 && count >= job->run_count + job->pending.queued_count;
 }
 
 // What is caught up waits for each other, and so it does for what runs: it is no less due than the rest. What
@@ -53,13 +54,14 @@ bool concurrency_is_replaced(const struct schedule *schedule, const struct job *
                              const struct jobs_pending *pending)
 {
     size_t due_count = 0;
-    for (size_t i = 0; pending->entry && i < job->pending_count; i++) {
-        const struct jobs_pending *other = &job->pending[i];
+    for (size_t i = 0; pending->entry && i < job->pending.count; i++) {
+        const struct jobs_pending *other = &job->pending.items[i];
         due_count += other->start_ms <= schedule->self->wall_ms && !other->entry &&
                      other->start_ms > pending->start_ms && !known_is_backfill(&other->key);
     }
     return due_count &&
-           job->live + job->queued >= definition_parallel_count(jobs_definition(schedule->jobs, job)) &&
+           job->run_count + job->pending.queued_count >=
+               definition_parallel_count(jobs_definition(schedule->jobs, job)) &&
            policy_of(schedule, job, pending) == DEFINITION_BUSY_REPLACE;
 }
 
@@ -84,8 +86,9 @@ enum verdict_on_start concurrency_ask(struct schedule *schedule, struct job *job
     case DEFINITION_BUSY_DEFAULT:
     case DEFINITION_BUSY_SKIP:
         schedule_skip(schedule, job, pending,
-                      job->queued && !job->live ? "busy: the run before it had not had its turn"
-                                                : "busy: the run before it had not ended");
+                      job->pending.queued_count && !job->run_count
+                          ? "busy: the run before it had not had its turn"
+                          : "busy: the run before it had not ended");
         return START_NEVER;
     }
     pending->cause = FRAME_QUEUED;

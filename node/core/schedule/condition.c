@@ -26,10 +26,10 @@ static int64_t replaced_ms(const struct schedule *schedule, const struct job *jo
 {
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
     struct known_key next = run->key;
-    bool is_of_calendar = hash_is_zero(&next.cause) && next.schedule_version == job->schedule_version &&
-                          next.trigger < job->slot_count && job->slots[next.trigger].compiled;
+    bool is_of_calendar = hash_is_zero(&next.cause) && next.schedule_version == job->spec.schedule_version &&
+                          next.trigger < job->trigger_count && job->triggers[next.trigger].compiled;
     if (!is_of_calendar || busy == DEFINITION_BUSY_QUEUE || busy == DEFINITION_BUSY_ALLOW ||
-        !due_next(job->slots[next.trigger].compiled, run->key.due_ms, &next.due_ms))
+        !due_next(job->triggers[next.trigger].compiled, run->key.due_ms, &next.due_ms))
         return INT64_MAX;
     int64_t next_ms = start_time_first_ms(schedule->jobs, job, &next, next.due_ms);
     return next_ms > run->ready_ms ? next_ms : INT64_MAX; // else it is caught up, and so is the next
@@ -38,8 +38,8 @@ static int64_t replaced_ms(const struct schedule *schedule, const struct job *jo
 static size_t count_held(const struct job *job)
 {
     size_t count = 0;
-    for (size_t i = 0; i < job->pending_count; i++)
-        count += job->pending[i].is_held;
+    for (size_t i = 0; i < job->pending.count; i++)
+        count += job->pending.items[i].is_held;
     return count;
 }
 

@@ -23,7 +23,7 @@ static void look_for(struct run *run, const struct definition *definition)
 // Those it was started with, also when the job was edited since: what it has said is not heard again.
 static void take_patterns(const struct schedule *schedule, const struct job *job, struct run *run)
 {
-    if (hash_equal(&run->start.definition, &job->definition_id)) {
+    if (hash_equal(&run->start.definition, &job->spec.definition_id)) {
         look_for(run, jobs_definition(schedule->jobs, job));
         return;
     }

@@ -76,7 +76,7 @@ static void say(struct schedule *schedule, const struct job *job, struct handove
     const struct message_tell tell = {word, item->tries >= HANDOVER_PATIENCE_TRIES, item->since_ms,
                                       item->claim};
     struct buffer body = {0};
-    if (job->follows && item->tries <= HANDOVER_PATIENCE_TRIES)
+    if (job->spec.has_dependencies && item->tries <= HANDOVER_PATIENCE_TRIES)
         (void)ends_send(schedule->causes, job, &key, &item->claim.executor);
     message_tell_encode(&tell, &body);
     (void)links_send(schedule->net, &item->claim.executor, MESSAGE_TELL, buffer_view(&body));
@@ -96,7 +96,7 @@ static void take_slot(struct schedule *schedule, const struct node_id *node)
 static void give(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                  const struct node_id *executor)
 {
-    assert(job->tenure.role == TENURE_OWNER && !job->is_each && !pending->entry);
+    assert(job->tenure.role == TENURE_OWNER && !job->spec.is_per_node && !pending->entry);
     assert(!node_id_equal(executor, &schedule->self->id));
     const struct ledger_claim claim = claim_anew(schedule, job, pending, executor);
     struct handover_item *item = add(schedule, HANDOVER_CLAIMED, &claim, pending->start_ms);
@@ -181,7 +181,7 @@ static void offer(struct schedule *schedule, struct job *job, const struct jobs_
 {
     const struct placement_wish wish = {.key = &pending->key, .is_relief = true};
     struct node_id node;
-    if (job->is_each || !schedule_is_possible(schedule, job) ||
+    if (job->spec.is_per_node || !schedule_is_possible(schedule, job) ||
         jobs_definition(schedule->jobs, job)->when.count ||
         is_offered(&schedule->handover, job, &pending->key) || !keepers_understand(schedule, job) ||
         !choose(schedule, job, wish, &node))
@@ -203,9 +203,9 @@ void handover_offer(struct schedule *schedule)
             queue_entry_spent_ms(entry, QUEUE_WAITING, schedule->self->now_ms) < HANDOVER_WAITED_MS)
             continue;
         struct job *job = entry->owner;
-        for (size_t k = 0; k < job->pending_count; k++)
-            if (job->pending[k].entry == entry)
-                offer(schedule, job, &job->pending[k]);
+        for (size_t k = 0; k < job->pending.count; k++)
+            if (job->pending.items[k].entry == entry)
+                offer(schedule, job, &job->pending.items[k]);
     }
 }
 
@@ -213,13 +213,12 @@ void handover_offer(struct schedule *schedule)
 static void welcomed(struct schedule *schedule, struct job *job, struct handover_item offered)
 {
     const struct known_key key = key_of(&offered);
-    for (size_t i = 0; i < job->pending_count; i++) {
-        struct jobs_pending pending = job->pending[i];
+    for (size_t i = 0; i < job->pending.count; i++) {
+        struct jobs_pending pending = job->pending.items[i];
         if (!pending.entry || pending.attempt != offered.claim.attempt ||
             known_key_compare(&pending.key, &key))
             continue;
-        jobs_leave_queue(schedule->jobs, job, &pending);
-        SORTED_REMOVE(job->pending, job->pending_count, i);
+        pending = jobs_remove_pending(schedule->jobs, job, i);
         story_add(schedule->self, job, &key, "handed over to %s: it has room, and this node has none",
                   fleet_node_name(schedule->fleet, &offered.claim.executor));
         give(schedule, job, &pending, &offered.claim.executor);

@@ -17,9 +17,9 @@
 
 void launch_show(struct schedule *schedule, struct job *job)
 {
-    if (!job->is_shown)
-        runner_feed_record(schedule->self, &job->definition_id);
-    job->is_shown = true;
+    if (!job->is_sent_to_runner)
+        runner_feed_record(schedule->self, &job->spec.definition_id);
+    job->is_sent_to_runner = true;
 }
 
 void launch_again(struct schedule *schedule, struct run *run)
@@ -27,7 +27,7 @@ void launch_again(struct schedule *schedule, struct run *run)
     struct frame frame = {.kind = FRAME_START, .run = run->id, .start = run->start};
     frame.start.sent_boottime_ns = schedule->self->boottime_ns;
     const struct job *job = jobs_find(schedule->jobs, run->job);
-    if (job && !job->needs_clock)
+    if (job && !job->spec.needs_clock)
         frame.start.clock_offset_ms = schedule->self->clock.correction_ms;
     ending_prepare(schedule, run);
     run->sent_ms = schedule->self->now_ms;
@@ -38,7 +38,7 @@ void launch_again(struct schedule *schedule, struct run *run)
 
 struct run *launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    assert(job->row && tenure_may_start(&job->tenure) && !job->is_denied);
+    assert(job->row && tenure_may_start(&job->tenure) && !job->spec.is_denied);
     assert(pending->start_ms <= schedule->self->wall_ms);
     struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);
     uint64_t generation = schedule_generation(schedule, job, &pending->key);
@@ -51,7 +51,7 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
     run->was_held = pending->is_held;
     run->ready_ms = condition_ready_ms(schedule, pending);
     run->state = RUN_STARTING;
-    run->start = (struct frame_start){.definition = job->definition_id,
+    run->start = (struct frame_start){.definition = job->spec.definition_id,
                                       .trigger = pending->key.trigger,
                                       .targeted = node_id_equal(&pending->key.target, &schedule->self->id),
                                       .part = parts_place_of(&pending->key.target),

@@ -22,7 +22,8 @@ int64_t misfire_catch_up_ms(const struct definition *definition, int64_t usual_m
     return definition->catch_up_within_ms ? (int64_t)definition->catch_up_within_ms : usual_ms;
 }
 
-int64_t misfire_window_ms(const struct definition *definition, const struct jobs_slot *slot, int64_t at_ms)
+int64_t misfire_window_ms(const struct definition *definition, const struct trigger_state *slot,
+                          int64_t at_ms)
 {
     assert(slot->trigger < definition->trigger_count); // the slots are those of this definition
     const struct definition_trigger *trigger = &definition->triggers[slot->trigger];
@@ -31,7 +32,7 @@ int64_t misfire_window_ms(const struct definition *definition, const struct jobs
     return misfire_catch_up_ms(definition, MIN_OF(due_period_ms(slot->compiled, at_ms), HOUR_MS));
 }
 
-int64_t misfire_late_ms(const struct definition *definition, const struct jobs_slot *slot, int64_t at_ms)
+int64_t misfire_late_ms(const struct definition *definition, const struct trigger_state *slot, int64_t at_ms)
 {
     int64_t window_ms = slot ? misfire_window_ms(definition, slot, at_ms) : 0;
     bool catches_up = definition->catch_up != DEFINITION_CATCH_UP_NONE;
@@ -41,19 +42,19 @@ int64_t misfire_late_ms(const struct definition *definition, const struct jobs_s
 int64_t misfire_latest_ms(const struct schedule *schedule, const struct job *job, const struct known_key *key)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    bool is_of_calendar = key->due_ms && hash_is_zero(&key->cause) && key->trigger < job->slot_count &&
-                          key->schedule_version == job->schedule_version;
-    if (!definition || !is_of_calendar || !job->slots[key->trigger].compiled)
+    bool is_of_calendar = key->due_ms && hash_is_zero(&key->cause) && key->trigger < job->trigger_count &&
+                          key->schedule_version == job->spec.schedule_version;
+    if (!definition || !is_of_calendar || !job->triggers[key->trigger].compiled)
         return INT64_MAX;
     return start_time_first_ms(schedule->jobs, job, key, key->due_ms) +
-           misfire_late_ms(definition, &job->slots[key->trigger], key->due_ms);
+           misfire_late_ms(definition, &job->triggers[key->trigger], key->due_ms);
 }
 
-bool misfire_blackout(struct schedule *schedule, struct job *job, struct jobs_slot *slot)
+bool misfire_blackout(struct schedule *schedule, struct job *job, struct trigger_state *slot)
 {
     const struct ledger_verdict shape = {.status = LEDGER_SKIPPED, .reason = "blackout"};
     int64_t first_ms, end_ms;
-    if (!due_next(slot->compiled, slot->decided_ms, &first_ms))
+    if (!due_next(slot->compiled, slot->cursor.decided_ms, &first_ms))
         return false;
     end_ms = blackout_end_ms(slot->compiled, first_ms);
     if (!end_ms || end_ms > schedule->self->wall_ms)
@@ -61,7 +62,8 @@ bool misfire_blackout(struct schedule *schedule, struct job *job, struct jobs_sl
     return schedule_settle_slot(schedule, job, slot, end_ms - 1, &shape) > 0;
 }
 
-uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct jobs_slot *slot, int64_t until_ms)
+uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger_state *slot,
+                      int64_t until_ms)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     bool has_deadline = definition && slot->trigger < definition->trigger_count &&
@@ -72,7 +74,7 @@ uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct jobs_sl
                                                        : "no node was there to start it"};
     uint64_t missed = 0;
     int64_t first_ms, start_ms;
-    while (due_next(slot->compiled, slot->decided_ms, &first_ms) && first_ms <= until_ms) {
+    while (due_next(slot->compiled, slot->cursor.decided_ms, &first_ms) && first_ms <= until_ms) {
         if (misfire_blackout(schedule, job, slot))
             continue;
         if (blackout_end_ms(slot->compiled, first_ms))
@@ -112,28 +114,28 @@ static int64_t newest_after_ms(const struct due *due, int64_t after_ms, int64_t 
 
 // Due times after this, of those up to until_ms, are carried out.
 static int64_t run_after_ms(const struct schedule *schedule, const struct job *job,
-                            const struct jobs_slot *slot, int64_t first_ms, int64_t until_ms)
+                            const struct trigger_state *slot, int64_t first_ms, int64_t until_ms)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     int64_t window_ms = misfire_window_ms(definition, slot, first_ms), last_ms;
-    int64_t after_ms = MAX_OF(slot->decided_ms, schedule->self->wall_ms - window_ms - 1);
+    int64_t after_ms = MAX_OF(slot->cursor.decided_ms, schedule->self->wall_ms - window_ms - 1);
     if (definition->catch_up == DEFINITION_CATCH_UP_ALL)
         return newest_after_ms(slot->compiled, after_ms, until_ms);
     return last_outside(slot->compiled, after_ms, until_ms, &last_ms) ? last_ms - 1 : until_ms;
 }
 
-void misfire_slot(struct schedule *schedule, struct job *job, struct jobs_slot *slot)
+void misfire_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot)
 {
     int64_t first_ms, last_ms, late_ms = schedule->self->wall_ms - SCHEDULE_LATE_MS - 1;
     while (misfire_blackout(schedule, job, slot))
         ;
-    if (!due_next(slot->compiled, slot->decided_ms, &first_ms) || first_ms > late_ms ||
+    if (!due_next(slot->compiled, slot->cursor.decided_ms, &first_ms) || first_ms > late_ms ||
         blackout_end_ms(slot->compiled, first_ms))
         return;
     int64_t after_ms = run_after_ms(schedule, job, slot, first_ms, late_ms);
-    assert(after_ms >= slot->decided_ms); // nothing is decided twice
+    assert(after_ms >= slot->cursor.decided_ms); // nothing is decided twice
     uint64_t passed = misfire_miss(schedule, job, slot, MIN_OF(after_ms, late_ms));
-    passed += due_count_between(slot->compiled, slot->decided_ms, late_ms, UINT32_MAX, &last_ms);
+    passed += due_count_between(slot->compiled, slot->cursor.decided_ms, late_ms, UINT32_MAX, &last_ms);
     story_add(schedule->self, job, NULL, "caught up: %llu due times passed while no node was there",
               (unsigned long long)passed);
 }

@@ -50,7 +50,7 @@ static void name_run(const struct schedule *schedule, const struct queue_entry *
         return;
     }
     const struct job *job = entry->owner;
-    const struct jobs_pending *pending = job->pending;
+    const struct jobs_pending *pending = job->pending.items;
     while (pending->entry != entry)
         pending++;
     const struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);
@@ -66,7 +66,7 @@ static void name_length(const struct schedule *schedule, const struct queue_entr
     const struct definition *definition = job ? jobs_definition(schedule->jobs, job) : NULL;
     bool is_learnt = definition && !definition->length_ms;
     turn->length_ms = entry->wish.length_ms;
-    turn->spread_ms = is_learnt ? job->estimate.spread_ms : 0;
+    turn->spread_ms = is_learnt ? job->outcomes.estimate.spread_ms : 0;
     turn->length_from = entry->wish.is_guess ? CONTROL_LENGTH_UNKNOWN
                         : is_learnt          ? CONTROL_LENGTH_LEARNT
                                              : CONTROL_LENGTH_STATED;
@@ -147,11 +147,11 @@ void queue_view_tell(const struct schedule *schedule, const struct queue_view *v
         tell_turn(schedule, view, &forecast.items[i]);
         left--;
     }
-    for (size_t i = 0; left && job && i < job->pending_count;
+    for (size_t i = 0; left && job && i < job->pending.count;
          i++) { // too far back for a prediction, or shut out
-        if (!job->pending[i].entry || is_in(&forecast, job->pending[i].entry))
+        if (!job->pending.items[i].entry || is_in(&forecast, job->pending.items[i].entry))
             continue;
-        tell_turn(schedule, view, &(struct forecast_item){.entry = job->pending[i].entry});
+        tell_turn(schedule, view, &(struct forecast_item){.entry = job->pending.items[i].entry});
         left--;
     }
     const struct tree *shut_out = &schedule->jobs->queue.shut_out;

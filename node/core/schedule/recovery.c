@@ -110,23 +110,24 @@ static enum fate judge_attempt(const struct schedule *schedule, const struct kno
 static int64_t window_ms(const struct schedule *schedule, const struct job *job, const struct plan *plan)
 {
     const struct known_key *key = &plan->key;
-    bool may_be_missed = (plan->open || plan->is_after_loss) && key->trigger < job->slot_count &&
-                         job->slots[key->trigger].compiled;
+    bool may_be_missed = (plan->open || plan->is_after_loss) && key->trigger < job->trigger_count &&
+                         job->triggers[key->trigger].compiled;
     if (known_has_happened(key)) // a boot counts from the boot, and the agent may come up much later
         return cause_kind(schedule->causes, job, key->trigger) == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
     if (known_is_backfill(key))
         return LIMIT_ORDER_MS_MAX;
     return misfire_late_ms(jobs_definition(schedule->jobs, job),
-                           may_be_missed ? &job->slots[key->trigger] : NULL, key->due_ms);
+                           may_be_missed ? &job->triggers[key->trigger] : NULL, key->due_ms);
 }
 
 // One that nobody has claimed yet: it will be caught up instead.
 static bool has_later(const struct schedule *schedule, const struct job *job, const struct plan *plan)
 {
     const struct due *due =
-        plan->key.trigger < job->slot_count ? job->slots[plan->key.trigger].compiled : NULL;
+        plan->key.trigger < job->trigger_count ? job->triggers[plan->key.trigger].compiled : NULL;
     int64_t later_ms, end_ms;
-    return due && hash_is_zero(&plan->key.cause) && plan->key.schedule_version == job->schedule_version &&
+    return due && hash_is_zero(&plan->key.cause) &&
+           plan->key.schedule_version == job->spec.schedule_version &&
            due_next(due, plan->key.due_ms, &later_ms) && later_ms <= schedule->self->wall_ms &&
            !due_is_blacked_out(due, later_ms, &end_ms);
 }
@@ -154,7 +155,7 @@ static enum ledger_status verdict_of(const struct schedule *schedule, const stru
                                      const struct known_due *due, const struct plan *plan)
 {
     bool is_current =
-        plan->key.schedule_version == job->schedule_version || plan->key.trigger == OCCURRENCE_ORDER;
+        plan->key.schedule_version == job->spec.schedule_version || plan->key.trigger == OCCURRENCE_ORDER;
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     bool is_too_late =
         plan->is_beyond_limit ||
@@ -188,7 +189,7 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
         snprintf(reason, sizeof reason, "attempt %u would begin after its total limit", plan->attempt);
     else if (status == LEDGER_MISSED && start_time_is_over(schedule->jobs, job, &plan->key))
         snprintf(reason, sizeof reason, "%s", start_time_why_over(schedule->jobs, job, &plan->key));
-    else if (!plan->open && plan->key.schedule_version != job->schedule_version)
+    else if (!plan->open && plan->key.schedule_version != job->spec.schedule_version)
         snprintf(reason, sizeof reason, "the schedule was changed before attempt %u", plan->attempt);
     else if (plan->attempt > 1 && plan->fate != FATE_LOST)
         snprintf(reason, sizeof reason, "no node was there to start attempt %u in time", plan->attempt);
@@ -257,9 +258,9 @@ static int64_t first_claim_ms(const struct known_due *due)
 // is claimed with those around it.
 static bool is_undecided(const struct job *job, const struct known_key *key)
 {
-    for (size_t i = 0; i < job->slot_count; i++)
-        if (job->slots[i].trigger == key->trigger && job->schedule_version == key->schedule_version)
-            return key->due_ms > job->slots[i].decided_ms;
+    for (size_t i = 0; i < job->trigger_count; i++)
+        if (job->triggers[i].trigger == key->trigger && job->spec.schedule_version == key->schedule_version)
+            return key->due_ms > job->triggers[i].cursor.decided_ms;
     return false;
 }
 
@@ -317,10 +318,10 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct kn
         return;
     }
     assert(plan.attempt > 0);
-    bool stands_still = !plan.open && (job->is_paused || job->is_denied);
+    bool stands_still = !plan.open && (job->spec.is_paused || job->spec.is_denied);
     if (stands_still || is_undecided(job, &due->key) || goes_on(schedule, job, due))
         return;
-    if (!job->is_each && known_is_news(&job->known, due, &job->tenure.epoch)) {
+    if (!job->spec.is_per_node && known_is_news(&job->known, due, &job->tenure.epoch)) {
         owner_look_later(schedule->jobs, job);
         return;
     }

@@ -74,11 +74,11 @@ static struct job *job_of(const struct schedule *schedule, const struct run *run
 // Of a run that leaves no result here. Whoever waited for it to end has its turn.
 static void let_go(struct schedule *schedule, struct run *run, struct job *job)
 {
-    assert(!job || (job->live > 0 && run->life == job->life));
+    assert(!job || (job->run_count > 0 && run->life == job->life));
     runs_remove(schedule->runs, run);
     if (!job)
         return;
-    job->live--;
+    runs_uncount(job);
     schedule_wake(schedule, job);
     jobs_forget_if_gone(schedule->jobs, job);
 }
@@ -141,8 +141,7 @@ static void finish(struct schedule *schedule, struct run *run)
     watch_result(&schedule->answers->watch, job, &result);
     if (!job)
         return;
-    assert(job->live > 0);
-    job->live--;
+    runs_uncount(job);
     schedule_run_ended(schedule, job, &key);
     jobs_forget_if_gone(schedule->jobs, job);
 }
@@ -183,9 +182,10 @@ static bool renew_start(const struct schedule *schedule, struct run *run)
     const struct job *job = job_of(schedule, run);
     bool is_order = run->key.trigger == OCCURRENCE_ORDER;
     if (!job || !job->row || job->stall || !tenure_may_start(&job->tenure) ||
-        (!is_order && job->schedule_version != run->key.schedule_version) || is_too_late(schedule, job, run))
+        (!is_order && job->spec.schedule_version != run->key.schedule_version) ||
+        is_too_late(schedule, job, run))
         return false;
-    run->start.definition = job->definition_id;
+    run->start.definition = job->spec.definition_id;
     run->sent_ms = 0;
     return true;
 }
@@ -216,7 +216,7 @@ static void denied(struct schedule *schedule, struct run *run, const struct fram
     if (run->state != RUN_STARTING)
         return;
     struct job *job = jobs_find(schedule->jobs, run->job);
-    bool is_edited = job && job->row && !hash_equal(&frame->start.definition, &job->definition_id);
+    bool is_edited = job && job->row && !hash_equal(&frame->start.definition, &job->spec.definition_id);
     bool is_expired = frame->rule == RUNS_RULE_DUE && job && is_too_late(schedule, job, run);
     // Stale, it waits for RESUME, or an edit crossed it: START again.
     if (frame->rule == 0 || is_edited || is_expired) {
@@ -354,7 +354,7 @@ static void start_again(struct schedule *schedule, struct run *run, const struct
     const char *reason = NULL;
     if (!job || !job->row || job->life != run->life)
         reason = "the job was deleted before the runner knew of it";
-    else if (!is_order && job->schedule_version != run->key.schedule_version)
+    else if (!is_order && job->spec.schedule_version != run->key.schedule_version)
         reason = "the schedule was changed before the runner knew of it";
     else if (run->is_cancelled)
         reason = "cancelled before it started";
@@ -365,7 +365,7 @@ static void start_again(struct schedule *schedule, struct run *run, const struct
         return;
     }
     if (!reason) {
-        run->start.definition = job->definition_id;
+        run->start.definition = job->spec.definition_id;
         if (!run->is_frozen) // a runner cannot freeze what it has not started
             launch_again(schedule, run);
         return;
@@ -401,7 +401,7 @@ static void look_at_start(struct schedule *schedule, struct run *run)
     uint64_t since_ms = MAX_OF(run->sent_ms, schedule->fleet->returned_ms);
     // The clock was set since. For the calendar the runner goes by what it shows.
     int64_t correction_ms =
-        is_ours && job && job->row && job->needs_clock ? schedule->self->clock.correction_ms : 0;
+        is_ours && job && job->row && job->spec.needs_clock ? schedule->self->clock.correction_ms : 0;
     bool is_early = run->key.due_ms > schedule->self->wall_ms - MAX_OF(correction_ms, 0);
     if (schedule->self->now_ms - since_ms < RUNS_START_AGAIN_MS || is_early)
         return;

@@ -41,7 +41,7 @@ bool schedule_run_due(struct schedule *schedule)
 }
 
 // One claim for `count` due times from first_ms on, step_ms apart, and as many starts in waiting.
-static void claim(struct schedule *schedule, struct job *job, struct jobs_slot *slot,
+static void claim(struct schedule *schedule, struct job *job, struct trigger_state *slot,
                   const struct ledger_claim *shape)
 {
     assert(job->tenure.role == TENURE_OWNER && job->tenure.epoch.number > 0);
@@ -62,12 +62,12 @@ static void claim(struct schedule *schedule, struct job *job, struct jobs_slot *
                 start_time_is_caught_up(&key, schedule->self->wall_ms) ? FRAME_CATCH_UP : FRAME_SCHEDULED};
         jobs_add_pending(job, &pending);
     }
-    assert(key.due_ms > slot->decided_ms); // or it would be claimed for ever
-    slot->decided_ms = key.due_ms;
+    assert(key.due_ms > slot->cursor.decided_ms); // or it would be claimed for ever
+    cursor_advance(&slot->cursor, key.due_ms);
 }
 
 // How many evenly spaced due times from first_ms on belong in one claim.
-static uint32_t block_count(const struct jobs_slot *slot, int64_t first_ms)
+static uint32_t block_count(const struct trigger_state *slot, int64_t first_ms)
 {
     if (!slot->block_step_ms)
         return 1;
@@ -83,7 +83,7 @@ static uint32_t block_count(const struct jobs_slot *slot, int64_t first_ms)
 
 // How many of these due times, from the first on, nobody has claimed yet as far as this node knows.
 static uint32_t count_unknown(const struct schedule *schedule, const struct job *job,
-                              const struct jobs_slot *slot, int64_t due_ms, uint32_t count)
+                              const struct trigger_state *slot, int64_t due_ms, uint32_t count)
 {
     struct known_key key = schedule_key(schedule, job, slot, due_ms);
     for (uint32_t i = 0; i < count; i++, key.due_ms += slot->block_step_ms)
@@ -93,19 +93,19 @@ static uint32_t count_unknown(const struct schedule *schedule, const struct job 
 }
 
 // In a blackout that is over by now, it would have been due again and again.
-static void skip_interval(struct schedule *schedule, struct job *job, struct jobs_slot *slot, int64_t due_ms,
-                          int64_t over_ms)
+static void skip_interval(struct schedule *schedule, struct job *job, struct trigger_state *slot,
+                          int64_t due_ms, int64_t over_ms)
 {
     assert(slot->end_period_ms > 0 && over_ms > due_ms);
     struct known_key key = schedule_key(schedule, job, slot, due_ms);
     int64_t more = (over_ms - 1 - due_ms) / slot->end_period_ms;
     const struct ledger_verdict shape = {
         .status = LEDGER_SKIPPED, .reason = "blackout", .count = (uint64_t)more + 1};
-    slot->decided_ms = due_ms + more * slot->end_period_ms;
-    schedule_verdict(schedule, job, &key, slot->decided_ms, &shape);
+    cursor_advance(&slot->cursor, due_ms + more * slot->end_period_ms);
+    schedule_verdict(schedule, job, &key, slot->cursor.decided_ms, &shape);
 }
 
-static void claim_interval(struct schedule *schedule, struct job *job, struct jobs_slot *slot)
+static void claim_interval(struct schedule *schedule, struct job *job, struct trigger_state *slot)
 {
     struct ledger_claim shape = {.count = 1};
     int64_t *due_ms = &shape.occurrence.due_ms;
@@ -119,7 +119,7 @@ static void claim_interval(struct schedule *schedule, struct job *job, struct jo
         claim(schedule, job, slot, &shape);
 }
 
-static void claim_slot(struct schedule *schedule, struct job *job, struct jobs_slot *slot)
+static void claim_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot)
 {
     int64_t due_ms;
     if (fixed_delay_is(slot)) {
@@ -132,13 +132,13 @@ static void claim_slot(struct schedule *schedule, struct job *job, struct jobs_s
     for (int claims = 0; claims < 1000; claims++) { // bounded work a step; the rest follows at once
         if (misfire_blackout(schedule, job, slot))
             continue;
-        if (!due_next(slot->compiled, slot->decided_ms, &due_ms) ||
+        if (!due_next(slot->compiled, slot->cursor.decided_ms, &due_ms) ||
             schedule_claim_time_ms(schedule, job, slot) > schedule->self->wall_ms)
             return;
         uint32_t count = count_unknown(schedule, job, slot, due_ms, block_count(slot, due_ms));
         if (!count) { // somebody claimed it
             const struct known_key key = schedule_key(schedule, job, slot, due_ms);
-            slot->decided_ms = due_ms;
+            cursor_advance(&slot->cursor, due_ms);
             (void)recovery_known(schedule, job, &key);
             continue;
         }
@@ -150,8 +150,8 @@ static void claim_slot(struct schedule *schedule, struct job *job, struct jobs_s
 
 void schedule_abandon(struct schedule *schedule, struct job *job, const char *reason)
 {
-    for (size_t i = 0; i < job->pending_count; i++)
-        schedule_skip(schedule, job, &job->pending[i], reason);
+    for (size_t i = 0; i < job->pending.count; i++)
+        schedule_skip(schedule, job, &job->pending.items[i], reason);
     jobs_clear_pending(schedule->jobs, job);
     whole_abandon(schedule, job, reason);
     coalesce_write_job(schedule->runs, job->name);
@@ -177,20 +177,20 @@ void schedule_expire(struct schedule *schedule, struct job *job)
     size_t kept = 0;
     if (!job->row || !tenure_may_start(&job->tenure) || schedule->self->storage == EVENT_STORAGE_FAILED)
         return;
-    for (size_t i = 0; i < job->pending_count; i++) {
-        struct jobs_pending pending = job->pending[i];
+    for (size_t i = 0; i < job->pending.count; i++) {
+        struct jobs_pending pending = job->pending.items[i];
         if (is_too_late(schedule, job, &pending)) {
             close_late(schedule, job, &pending);
         } else if (!pending.entry && !schedule_may_start(schedule, job) &&
                    schedule->self->wall_ms > admission_limit_ms(schedule, job, &pending)) {
             admission_give_up(schedule, job, &pending);
         } else {
-            job->pending[kept++] = pending;
+            job->pending.items[kept++] = pending;
             continue;
         }
         jobs_leave_queue(schedule->jobs, job, &pending);
     }
-    job->pending_count = kept;
+    job->pending.count = kept;
 }
 
 // What took two machines down is left alone for an hour, lest it takes the others too. Orders are obeyed, and
@@ -212,8 +212,8 @@ static bool ends_machines(struct schedule *schedule, struct job *job, const stru
                  fleet_node_name(schedule->fleet, &ended.ids[1]));
         schedule_skip(schedule, job, pending, text);
     }
-    if (pending->key.trigger < job->slot_count && job->slots[pending->key.trigger].compiled)
-        (void)jobs_set_trouble(&job->slots[pending->key.trigger], text);
+    if (pending->key.trigger < job->trigger_count && job->triggers[pending->key.trigger].compiled)
+        (void)jobs_set_trouble(&job->triggers[pending->key.trigger], text);
     return is_barred;
 }
 
@@ -226,7 +226,7 @@ static bool is_closed(struct schedule *schedule, struct job *job, const struct j
     struct frame_start start;
     if (due && due->status == LEDGER_OK) // somebody else's run of it, while it waited
         return true;
-    if (key->trigger != OCCURRENCE_ORDER && key->schedule_version != job->schedule_version)
+    if (key->trigger != OCCURRENCE_ORDER && key->schedule_version != job->spec.schedule_version)
         schedule_skip(schedule, job, pending, "the schedule was changed after it was claimed");
     else if (known_has_happened(key) && !cause_describe(schedule->causes, job, key, &start))
         schedule_close(schedule, job, key, LEDGER_MISSED, "what made it due has expired");
@@ -279,13 +279,13 @@ static bool waits_on(struct schedule *schedule, struct job *job, struct jobs_pen
 
 static void admit_pending(struct schedule *schedule, struct job *job)
 {
-    size_t kept = 0, count = job->pending_count;
+    size_t kept = 0, count = job->pending.count;
     for (size_t i = 0; i < count; i++) {
-        struct jobs_pending pending = job->pending[i];
+        struct jobs_pending pending = job->pending.items[i];
         if (waits_on(schedule, job, &pending))
-            job->pending[kept++] = pending;
+            job->pending.items[kept++] = pending;
     }
-    job->pending_count = kept;
+    job->pending.count = kept;
     if (!kept)
         jobs_clear_pending(schedule->jobs, job);
 }
@@ -293,11 +293,11 @@ static void admit_pending(struct schedule *schedule, struct job *job)
 // It leaves `pending` with its entry, which stays where it is in the queue.
 static struct jobs_pending take_pending(struct schedule *schedule, struct job *job, size_t at)
 {
-    struct jobs_pending pending = job->pending[at];
+    struct jobs_pending pending = job->pending.items[at];
     pending.cause = jobs_pending_cause(schedule->jobs, &pending);
-    SORTED_REMOVE(job->pending, job->pending_count, at);
-    job->queued--;
-    if (!job->pending_count)
+    SORTED_REMOVE(job->pending.items, job->pending.count, at);
+    job->pending.queued_count--;
+    if (!job->pending.count)
         jobs_clear_pending(schedule->jobs, job);
     return pending;
 }
@@ -306,13 +306,13 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
 {
     struct run *run = NULL;
     size_t at = 0;
-    while (at < job->pending_count && job->pending[at].entry != entry)
+    while (at < job->pending.count && job->pending.items[at].entry != entry)
         at++;
-    assert(at < job->pending_count);
-    if (!schedule_may_start(schedule, job) || job->pending[at].start_ms > schedule->self->wall_ms) {
-        jobs_leave_queue(schedule->jobs, job, &job->pending[at]);
+    assert(at < job->pending.count);
+    if (!schedule_may_start(schedule, job) || job->pending.items[at].start_ms > schedule->self->wall_ms) {
+        jobs_leave_queue(schedule->jobs, job, &job->pending.items[at]);
     } else {
-        bool is_over = is_closed(schedule, job, &job->pending[at]);
+        bool is_over = is_closed(schedule, job, &job->pending.items[at]);
         const struct jobs_pending pending = take_pending(schedule, job, at);
         run = is_over ? NULL : launch_run(schedule, job, &pending);
         if (!run)
@@ -327,8 +327,8 @@ void schedule_wake(struct schedule *schedule, struct job *job)
     if (job->streak && job->row) // what has just ended may be one failure too many
         stall_follow(schedule, job);
     if (schedule_may_start(schedule, job)) {
-        for (size_t i = 0; !job->stall && !job->tenure.is_told && i < job->slot_count; i++)
-            claim_slot(schedule, job, &job->slots[i]);
+        for (size_t i = 0; !job->stall && !job->tenure.is_told && i < job->trigger_count; i++)
+            claim_slot(schedule, job, &job->triggers[i]);
         admit_pending(schedule, job);
         whole_advance(schedule, job);
     }
@@ -384,17 +384,17 @@ static bool is_meant(const struct job *job, const struct jobs_pending *pending, 
 void schedule_cancel(struct schedule *schedule, struct job *job, const struct run_id *run)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < job->pending_count; i++) {
-        struct jobs_pending pending = job->pending[i];
+    for (size_t i = 0; i < job->pending.count; i++) {
+        struct jobs_pending pending = job->pending.items[i];
         bool is_future = pending.key.due_ms > schedule->self->wall_ms && pending.cause == FRAME_SCHEDULED;
         if (run ? !is_meant(job, &pending, run) : is_future) {
-            job->pending[kept++] = pending;
+            job->pending.items[kept++] = pending;
             continue;
         }
         schedule_close(schedule, job, &pending.key, LEDGER_CANCELLED, "cancelled before it started");
         jobs_leave_queue(schedule->jobs, job, &pending);
     }
-    job->pending_count = kept;
+    job->pending.count = kept;
     handover_cancel(schedule, job, run);
     coalesce_write_job(schedule->runs, job->name);
     schedule_job(schedule, job);

@@ -26,7 +26,7 @@ struct fleet;
 struct job;
 struct jobs;
 struct jobs_pending;
-struct jobs_slot;
+struct trigger_state;
 struct ledger;
 struct net;
 struct permits;
@@ -74,7 +74,7 @@ uint32_t schedule_count_active(const struct schedule *schedule, const struct job
 bool schedule_clock_is_settled(const struct schedule *schedule, const struct job *job);
 // Wall time at which the slot next wants to claim; INT64_MAX: never.
 int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
-                               const struct jobs_slot *slot);
+                               const struct trigger_state *slot);
 // By the owner, who told this node, or with its whole: the concurrency policy has had its say.
 bool schedule_is_let_in(const struct job *job, const struct jobs_pending *pending);
 // Fewer due times of the job are active than it allows, and nothing in waiting goes first.
@@ -117,7 +117,7 @@ void schedule_cancel(struct schedule *schedule, struct job *job, const struct ru
 // --- what is written about due times ---
 
 struct known_key schedule_key(const struct schedule *schedule, const struct job *job,
-                              const struct jobs_slot *slot, int64_t due_ms);
+                              const struct trigger_state *slot, int64_t due_ms);
 // This node's claim for one due time, to be written.
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
                                       const struct known_key *key, uint32_t attempt);
@@ -131,7 +131,7 @@ void schedule_show(struct schedule *schedule, struct job *job);
 void schedule_write_claim(struct schedule *schedule, struct job *job, const struct ledger_claim *claim);
 // Due times of the slot in (decided, until] get the status and the reason of `shape`; the cursor follows. How
 // many there were.
-uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct jobs_slot *slot,
+uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot,
                               int64_t until_ms, const struct ledger_verdict *shape);
 // The same of a stretch from `first` to last_ms, and of as many due times as `shape` says; no cursor moves.
 void schedule_verdict(struct schedule *schedule, struct job *job, const struct known_key *first,

@@ -22,7 +22,7 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
         .executor_generation = schedule->self->generation,
         .attempt = attempt,
         .epoch = job->tenure.epoch,
-        .definition = job->definition_id,
+        .definition = job->spec.definition_id,
         .count = 1,
         .at_ms = known_has_happened(key) ? cause_due_ms(schedule->causes, job, key) : schedule->self->wall_ms,
     };
@@ -47,7 +47,7 @@ static void show(struct schedule *schedule, struct job *job)
         schedule->shown_until_ms = schedule->self->now_ms + 1000;
         schedule->shown_count = 0;
     }
-    if (job->is_shown || schedule->shown_count == SCHEDULE_SHOWN_COUNT_MAX)
+    if (job->is_sent_to_runner || schedule->shown_count == SCHEDULE_SHOWN_COUNT_MAX)
         return;
     schedule->shown_count++;
     launch_show(schedule, job);
@@ -55,7 +55,7 @@ static void show(struct schedule *schedule, struct job *job)
 
 void schedule_show(struct schedule *schedule, struct job *job)
 {
-    if (job->pending_count)
+    if (job->pending.count)
         show(schedule, job);
 }
 
@@ -66,9 +66,9 @@ void schedule_write_claim(struct schedule *schedule, struct job *job, const stru
 }
 
 struct known_key schedule_key(const struct schedule *schedule, const struct job *job,
-                              const struct jobs_slot *slot, int64_t due_ms)
+                              const struct trigger_state *slot, int64_t due_ms)
 {
-    return (struct known_key){.schedule_version = job->schedule_version,
+    return (struct known_key){.schedule_version = job->spec.schedule_version,
                               .trigger = slot->trigger,
                               .target = jobs_target(schedule->jobs, job),
                               .due_ms = due_ms};
@@ -105,7 +105,7 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
     result.exit_code = -1;
     result.count = 1;
     result.generation = attempt->generation;
-    result.definition = job->definition_id;
+    result.definition = job->spec.definition_id;
     ledger_writer_note_result(job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
     watch_result(&schedule->answers->watch, job, &result);
@@ -126,7 +126,7 @@ void schedule_close_due(struct schedule *schedule, struct job *job, const struct
                         uint64_t step_ms, const struct ledger_verdict *shape)
 {
     assert(is_verdict(shape->status));
-    if (job->tenure.is_told && !job->settles) {
+    if (job->tenure.is_told && !job->ranking.records_skips) {
         close_told(schedule, job, key, shape);
         return;
     }
@@ -152,18 +152,19 @@ void schedule_close_expired(struct schedule *schedule, struct job *job, const st
     schedule_close(schedule, job, key, LEDGER_MISSED, start_time_why_over(schedule->jobs, job, key));
 }
 
-uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct jobs_slot *slot,
+uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot,
                               int64_t until_ms, const struct ledger_verdict *shape)
 {
     int64_t first_ms, last_ms;
-    if (!slot->compiled || !due_next(slot->compiled, slot->decided_ms, &first_ms) || first_ms > until_ms)
+    if (!slot->compiled || !due_next(slot->compiled, slot->cursor.decided_ms, &first_ms) ||
+        first_ms > until_ms)
         return 0;
     struct ledger_verdict made = *shape;
-    made.count = due_count_between(slot->compiled, slot->decided_ms, until_ms, UINT32_MAX, &last_ms);
+    made.count = due_count_between(slot->compiled, slot->cursor.decided_ms, until_ms, UINT32_MAX, &last_ms);
     struct known_key key = schedule_key(schedule, job, slot, first_ms);
     schedule_verdict(schedule, job, &key, last_ms, &made);
-    assert(last_ms > slot->decided_ms && last_ms <= until_ms);
-    slot->decided_ms = last_ms;
+    assert(last_ms > slot->cursor.decided_ms && last_ms <= until_ms);
+    cursor_advance(&slot->cursor, last_ms);
     return made.count;
 }
 

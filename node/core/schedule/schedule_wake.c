@@ -18,7 +18,7 @@
 
 bool schedule_can_run(const struct schedule *schedule, const struct job *job)
 {
-    return job->row && !job->is_denied && !job->problem && schedule_clock_is_settled(schedule, job) &&
+    return job->row && !job->spec.is_denied && !job->problem && schedule_clock_is_settled(schedule, job) &&
            schedule->self->storage != EVENT_STORAGE_FAILED && schedule->self->slots &&
            jobs_runs_on(schedule->jobs, job, &schedule->self->id) &&
            owner_trusts_clock(schedule->jobs, job, &schedule->self->id) &&
@@ -37,7 +37,7 @@ bool schedule_may_start(const struct schedule *schedule, const struct job *job)
 }
 
 int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
-                               const struct jobs_slot *slot)
+                               const struct trigger_state *slot)
 {
     int64_t due_ms;
     if (fixed_delay_is(slot)) {
@@ -46,7 +46,7 @@ int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job
         int64_t over_ms = blackout_slot_end_ms(slot, due_ms);
         return over_ms ? over_ms : due_ms - SCHEDULE_AHEAD_MS;
     }
-    if (!slot->compiled || !due_next(slot->compiled, slot->decided_ms, &due_ms))
+    if (!slot->compiled || !due_next(slot->compiled, slot->cursor.decided_ms, &due_ms))
         return INT64_MAX;
     int64_t end_ms = blackout_end_ms(slot->compiled, due_ms);
     return end_ms ? end_ms : due_ms - SCHEDULE_AHEAD_MS;
@@ -67,7 +67,7 @@ static bool goes_on_elsewhere(const struct schedule *schedule, const struct job 
 
 uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job)
 {
-    uint32_t count = job->parts_kind ? 0 : job->live + job->queued;
+    uint32_t count = job->spec.fanout_kind ? 0 : job->run_count + job->pending.queued_count;
     for (size_t i = 0; i < job->known.count; i++)
         count += goes_on_elsewhere(schedule, job, &job->known.items[i]);
     return count;
@@ -75,8 +75,8 @@ uint32_t schedule_count_active(const struct schedule *schedule, const struct job
 
 bool schedule_is_waiting(const struct job *job, const struct known_key *key)
 {
-    for (size_t i = 0; i < job->pending_count; i++)
-        if (known_key_compare(&job->pending[i].key, key) == 0)
+    for (size_t i = 0; i < job->pending.count; i++)
+        if (known_key_compare(&job->pending.items[i].key, key) == 0)
             return true;
     return false;
 }
@@ -85,8 +85,9 @@ bool schedule_is_waiting(const struct job *job, const struct known_key *key)
 static bool is_preceded(const struct schedule *schedule, const struct job *job,
                         const struct jobs_pending *pending)
 {
-    for (size_t i = 0; i < job->pending_count && job->pending[i].start_ms <= schedule->self->wall_ms; i++)
-        if (!known_is_backfill(&job->pending[i].key))
+    for (size_t i = 0; i < job->pending.count && job->pending.items[i].start_ms <= schedule->self->wall_ms;
+         i++)
+        if (!known_is_backfill(&job->pending.items[i].key))
             return known_is_backfill(&pending->key);
     return false;
 }
@@ -107,7 +108,8 @@ bool schedule_waits_for_nothing(const struct schedule *schedule, const struct jo
                                 const struct jobs_pending *pending)
 {
     if (schedule_is_let_in(job, pending))
-        return job->live + job->queued < count_here_max(jobs_definition(schedule->jobs, job));
+        return job->run_count + job->pending.queued_count <
+               count_here_max(jobs_definition(schedule->jobs, job));
     uint32_t count = schedule_count_active(schedule, job);
     bool has_room = !count || count < jobs_definition(schedule->jobs, job)->max_parallel;
     return has_room && !is_preceded(schedule, job, pending);
@@ -133,10 +135,10 @@ void schedule_job(struct schedule *schedule, struct job *job)
 {
     int64_t wake_ms = INT64_MAX;
     if (schedule_may_start(schedule, job)) {
-        for (size_t i = 0; !job->stall && !job->tenure.is_told && i < job->slot_count; i++)
-            wake_ms = MIN_OF(wake_ms, schedule_claim_time_ms(schedule, job, &job->slots[i]));
-        for (size_t i = 0; i < job->pending_count; i++)
-            wake_ms = MIN_OF(wake_ms, look_time_ms(schedule, job, &job->pending[i]));
+        for (size_t i = 0; !job->stall && !job->tenure.is_told && i < job->trigger_count; i++)
+            wake_ms = MIN_OF(wake_ms, schedule_claim_time_ms(schedule, job, &job->triggers[i]));
+        for (size_t i = 0; i < job->pending.count; i++)
+            wake_ms = MIN_OF(wake_ms, look_time_ms(schedule, job, &job->pending.items[i]));
     } else {
         jobs_leave_queue_all(schedule->jobs, job);
     }
@@ -159,5 +161,5 @@ bool schedule_is_too_late(const struct schedule *schedule, const struct job *job
 bool schedule_clock_is_settled(const struct schedule *schedule, const struct job *job)
 {
     const struct clock *clock = &schedule->self->clock;
-    return clock->is_begun && !(job->needs_clock && clock->correction_ms);
+    return clock->is_begun && !(job->spec.needs_clock && clock->correction_ms);
 }

@@ -33,7 +33,7 @@ static void read_disk(struct schedule *schedule, struct job *job)
 
 void self_pause_follow(struct schedule *schedule, struct job *job)
 {
-    if (!job->row || !job->row->active || !job->can_pause_itself) {
+    if (!job->row || !job->row->active || !job->spec.has_circuit_breaker) {
         streak_free(job->streak);
         job->streak = NULL;
         return;
@@ -80,8 +80,8 @@ static bool counts(const struct schedule *schedule, const struct job *job, const
     const struct ledger_occurrence *of = row_occurrence(row);
     const struct node_id target = jobs_target(schedule->jobs, job);
     return of && of->life == job->life && node_id_equal(&of->target, &target) &&
-           (job->is_each ? node_id_equal(&row->signer, &target)
-                         : !fleet_is_expelled(schedule->fleet, &row->signer));
+           (job->spec.is_per_node ? node_id_equal(&row->signer, &target)
+                                  : !fleet_is_expelled(schedule->fleet, &row->signer));
 }
 
 bool self_pause_row(struct schedule *schedule, uint64_t query, const struct event_row *row)

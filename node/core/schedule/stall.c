@@ -94,25 +94,25 @@ static void judge(const struct schedule *schedule, const struct job *job, struct
 {
     *ret = (struct standing){0};
     int64_t failed_ms = self_pause_ms(schedule, job);
-    if (job->is_paused) {
+    if (job->spec.is_paused) {
         ret->status = LEDGER_SKIPPED;
         explain_pause(schedule, job, ret);
-    } else if (job->is_denied) {
+    } else if (job->spec.is_denied) {
         ret->status = LEDGER_DENIED;
         snprintf(ret->reason, sizeof ret->reason, "%s", job->problem + strlen(JOBS_DENIED));
     } else if (failed_ms) {
         ret->status = LEDGER_SKIPPED;
         streak_tell(jobs_definition(schedule->jobs, job), failed_ms, ret->reason);
-    } else if (job->is_each && schedule->self->drained) {
+    } else if (job->spec.is_per_node && schedule->self->drained) {
         ret->status = LEDGER_SKIPPED;
         snprintf(ret->reason, sizeof ret->reason, "drained");
-    } else if (job->is_each && schedule->self->is_ready &&
+    } else if (job->spec.is_per_node && schedule->self->is_ready &&
                !owner_trusts_clock(schedule->jobs, job, &schedule->self->id)) {
         ret->status = LEDGER_BLOCKED;
         char clock[OWNER_CLOCK_ROOM];
         owner_tell_clock(schedule->jobs, job, &schedule->self->id, clock);
         snprintf(ret->reason, sizeof ret->reason, "this node has %s", clock);
-    } else if (job->is_each && jobs_zone_problem(schedule->jobs, job)) {
+    } else if (job->spec.is_per_node && jobs_zone_problem(schedule->jobs, job)) {
         ret->status = LEDGER_BLOCKED;
         snprintf(ret->reason, sizeof ret->reason, "%s", jobs_zone_problem(schedule->jobs, job));
     } else if (job->problem && strncmp(job->problem, JOBS_WAITING, strlen(JOBS_WAITING)) != 0) {
@@ -125,11 +125,11 @@ bool stall_may_settle(const struct schedule *schedule, const struct job *job)
 {
     return job->stall && schedule->self->is_ready && schedule->self->storage != EVENT_STORAGE_FAILED &&
            schedule_clock_is_settled(schedule, job) &&
-           (!job->needs_clock || fleet_trusts_clock(schedule->fleet, &schedule->self->id, 0)) &&
-           (job->tenure.role == TENURE_OWNER || job->settles);
+           (!job->spec.needs_clock || fleet_trusts_clock(schedule->fleet, &schedule->self->id, 0)) &&
+           (job->tenure.role == TENURE_OWNER || job->ranking.records_skips);
 }
 
-static void settle(struct schedule *schedule, struct job *job, struct jobs_slot *slot, int64_t until_ms)
+static void settle(struct schedule *schedule, struct job *job, struct trigger_state *slot, int64_t until_ms)
 {
     const struct ledger_verdict shape = {.status = job->stall->status, .reason = job->stall->reason};
     int64_t *stretch_ms = &job->stall->stretch_ms[slot->trigger], first_ms;
@@ -137,11 +137,11 @@ static void settle(struct schedule *schedule, struct job *job, struct jobs_slot 
         return;
     if (!*stretch_ms) // what was due before people stopped it was missed
         (void)misfire_miss(schedule, job, slot, MIN_OF(job->stall->from_ms, until_ms));
-    if (!due_next(slot->compiled, slot->decided_ms, &first_ms) || first_ms > until_ms)
+    if (!due_next(slot->compiled, slot->cursor.decided_ms, &first_ms) || first_ms > until_ms)
         return;
     if (!*stretch_ms)
         *stretch_ms = first_ms;
-    slot->decided_ms = *stretch_ms - 1; // the whole stretch anew
+    cursor_reset(&slot->cursor, *stretch_ms - 1); // the new skip record covers the whole range again
     uint64_t *counter = meter_outcome(&schedule->self->meter, shape.status, shape.reason), before = *counter;
     (void)schedule_settle_slot(schedule, job, slot, until_ms, &shape);
     uint64_t *counted = &job->stall->counted[slot->trigger];
@@ -151,10 +151,10 @@ static void settle(struct schedule *schedule, struct job *job, struct jobs_slot 
 
 static void settle_now(struct schedule *schedule, struct job *job)
 {
-    for (size_t i = 0; i < job->slot_count; i++) {
-        struct jobs_slot *slot = &job->slots[i];
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        struct trigger_state *slot = &job->triggers[i];
         int64_t until_ms = schedule->self->wall_ms, first_ms;
-        if (!slot->compiled || !due_next(slot->compiled, slot->decided_ms, &first_ms))
+        if (!slot->compiled || !due_next(slot->compiled, slot->cursor.decided_ms, &first_ms))
             continue;
         if (job->stall->status == LEDGER_BLOCKED)
             until_ms -= MAX_OF(misfire_window_ms(jobs_definition(schedule->jobs, job), slot, first_ms),
@@ -175,7 +175,7 @@ void stall_follow(struct schedule *schedule, struct job *job)
     self_pause_follow(schedule, job);
     judge(schedule, job, &standing);
     // Perhaps it is paused by one more, or one less.
-    if ((job->is_paused || job->streak) && job->stall && job->stall->status == standing.status)
+    if ((job->spec.is_paused || job->streak) && job->stall && job->stall->status == standing.status)
         memcpy(job->stall->reason, standing.reason, sizeof job->stall->reason);
     if (standing.status == (job->stall ? job->stall->status : LEDGER_OPEN))
         return;
@@ -203,8 +203,8 @@ void stall_hand_over(struct schedule *schedule, struct job *job)
 void stall_end(struct schedule *schedule, struct job *job, int64_t end_ms)
 {
     bool may = stall_may_settle(schedule, job);
-    for (size_t i = 0; may && i < job->slot_count; i++)
-        settle(schedule, job, &job->slots[i], MIN_OF(end_ms, schedule->self->wall_ms));
+    for (size_t i = 0; may && i < job->trigger_count; i++)
+        settle(schedule, job, &job->triggers[i], MIN_OF(end_ms, schedule->self->wall_ms));
     go_on(job);
 }
 
@@ -213,17 +213,17 @@ static void close_pending(struct schedule *schedule, struct job *job)
 {
     size_t kept = 0;
     assert(job->stall && job->tenure.role == TENURE_OWNER);
-    for (size_t i = 0; i < job->pending_count; i++) {
-        struct jobs_pending pending = job->pending[i];
+    for (size_t i = 0; i < job->pending.count; i++) {
+        struct jobs_pending pending = job->pending.items[i];
         bool is_over = job->stall->status != LEDGER_BLOCKED && pending.start_ms <= schedule->self->wall_ms;
         if (!is_over) {
-            job->pending[kept++] = pending;
+            job->pending.items[kept++] = pending;
             continue;
         }
         jobs_leave_queue(schedule->jobs, job, &pending);
         schedule_close(schedule, job, &pending.key, job->stall->status, job->stall->reason);
     }
-    job->pending_count = kept;
+    job->pending.count = kept;
 }
 
 int64_t stall_next_write_ms(int64_t since_ms, int64_t wall_ms)

@@ -87,7 +87,7 @@ void strays_follow(struct schedule *schedule, const struct job *job)
     struct strays *strays = &schedule->strays;
     for (size_t i = 0; i < strays->count;) {
         const struct frame frame = strays->items[i];
-        if (!hash_equal(&frame.start.definition, &job->definition_id)) {
+        if (!hash_equal(&frame.start.definition, &job->spec.definition_id)) {
             i++;
             continue;
         }
@@ -121,7 +121,7 @@ static bool is_named(const struct schedule *schedule, const struct job *job, con
 {
     const struct known_key key = {.due_ms = start->due_ms, .cause = start->cause_record};
     if (!runs_is_unborn(schedule->runs, &key))
-        return hash_equal(&job->definition_id, &start->definition);
+        return hash_equal(&job->spec.definition_id, &start->definition);
     const struct table_record *record =
         table_find_record(&schedule->self->table, &(struct record_id){start->definition});
     return record && record->job == job->row && record->life == job->life;
@@ -136,7 +136,7 @@ static struct job *find_defined(const struct schedule *schedule, const struct fr
         if (!job->row || !is_named(schedule, job, &frame->start))
             continue;
         bool is_order = frame->start.trigger == FRAME_TRIGGER_ORDER;
-        *ret_key = (struct known_key){.schedule_version = is_order ? 0 : job->schedule_version,
+        *ret_key = (struct known_key){.schedule_version = is_order ? 0 : job->spec.schedule_version,
                                       .trigger = frame->start.trigger,
                                       .target = frame->start.targeted ? schedule->self->id
                                                                       : parts_target(frame->start.part),

@@ -32,7 +32,7 @@ void whole_begin(struct job *job, const struct known_key *key)
         if (attempt->status == LEDGER_OPEN && node_id_equal(&attempt->executor, &job->tenure.epoch.node) &&
             ledger_epoch_compare(&attempt->epoch, &job->tenure.epoch) >= 0) {
             attempt->running = job->tenure.epoch;
-            job->has_wholes = true;
+            job->has_open_fanout = true;
             return;
         }
     }
@@ -48,8 +48,8 @@ static void claim_whole(struct schedule *schedule, struct job *job, struct known
 bool whole_take_up(struct schedule *schedule, struct job *job, const struct known_due *due, uint32_t attempt)
 {
     bool has_begun =
-        node_id_is_zero(&due->key.target) && !job->is_each &&
-        (known_next_part(&job->known, &due->key, NULL) || (job->parts_kind && known_last_ended(due)));
+        node_id_is_zero(&due->key.target) && !job->spec.is_per_node &&
+        (known_next_part(&job->known, &due->key, NULL) || (job->spec.fanout_kind && known_last_ended(due)));
     if (has_begun)
         claim_whole(schedule, job, due->key, attempt);
     return has_begun;
@@ -238,8 +238,8 @@ static const char *find_end(const struct whole *whole, bool is_stopped, enum led
     bool has_time = whole->key.due_ms && hash_is_zero(&whole->key.cause);
     int64_t since_ms = has_time ? whole->key.due_ms : whole->rollout.begun_ms;
     *ret_status = LEDGER_SKIPPED;
-    if (!job->parts_kind ||
-        (whole->key.trigger != OCCURRENCE_ORDER && whole->key.schedule_version != job->schedule_version))
+    if (!job->spec.fanout_kind ||
+        (whole->key.trigger != OCCURRENCE_ORDER && whole->key.schedule_version != job->spec.schedule_version))
         return "the schedule was changed";
     if (is_stopped && is_other_begun(whole))
         return "a later due time took its place";
@@ -332,7 +332,7 @@ static void advance(struct schedule *schedule, struct job *job, struct known_key
 // Parts come behind their whole, so what is added leaves the walk where it is.
 void whole_advance(struct schedule *schedule, struct job *job)
 {
-    if (!job->has_wholes || !schedule_is_possible(schedule, job))
+    if (!job->has_open_fanout || !schedule_is_possible(schedule, job))
         return;
     bool has_wholes = false;
     for (size_t i = 0; i < job->known.count; i++) {
@@ -342,7 +342,7 @@ void whole_advance(struct schedule *schedule, struct job *job)
         has_wholes = true;
         advance(schedule, job, due->key);
     }
-    job->has_wholes = has_wholes;
+    job->has_open_fanout = has_wholes;
     schedule_job(schedule, job);
 }
 

@@ -22,7 +22,7 @@ static void claim(struct schedule *schedule, struct job *job, const struct jobs_
 void backfill_order(struct schedule *schedule, struct job *job, const struct hash *id,
                     const struct order *order)
 {
-    struct jobs_pending shape = {.key = {.schedule_version = job->schedule_version,
+    struct jobs_pending shape = {.key = {.schedule_version = job->spec.schedule_version,
                                          .target = jobs_target(schedule->jobs, job),
                                          .cause = *id},
                                  .attempt = 1,
@@ -32,15 +32,15 @@ void backfill_order(struct schedule *schedule, struct job *job, const struct has
     uint64_t count = 0;
     if (!schedule_is_possible(schedule, job) || until_ms < order->from_ms)
         return;
-    for (size_t i = 0; i < job->slot_count; i++)
-        if (job->slots[i].compiled)
-            count += trigger_count_between(due_trigger(job->slots[i].compiled), order->from_ms - 1, until_ms,
-                                           BACKFILL_COUNT_MAX + 1, &last_ms);
-    for (size_t i = 0; count <= BACKFILL_COUNT_MAX && i < job->slot_count; i++) {
-        shape.key.trigger = job->slots[i].trigger;
+    for (size_t i = 0; i < job->trigger_count; i++)
+        if (job->triggers[i].compiled)
+            count += trigger_count_between(due_trigger(job->triggers[i].compiled), order->from_ms - 1,
+                                           until_ms, BACKFILL_COUNT_MAX + 1, &last_ms);
+    for (size_t i = 0; count <= BACKFILL_COUNT_MAX && i < job->trigger_count; i++) {
+        shape.key.trigger = job->triggers[i].trigger;
         shape.key.due_ms = order->from_ms - 1;
-        if (job->slots[i].compiled)
-            claim(schedule, job, &shape, due_trigger(job->slots[i].compiled), until_ms);
+        if (job->triggers[i].compiled)
+            claim(schedule, job, &shape, due_trigger(job->triggers[i].compiled), until_ms);
     }
     schedule_job(schedule, job);
 }

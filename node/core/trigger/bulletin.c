@@ -34,7 +34,8 @@ static bool is_self(const struct schedule *schedule, const struct node_id *id)
 
 static bool sees_to(const struct job *job)
 {
-    return job->row && !job->is_paused && (job->tenure.role == TENURE_OWNER || job->settles);
+    return job->row && !job->spec.is_paused &&
+           (job->tenure.role == TENURE_OWNER || job->ranking.records_skips);
 }
 
 static bool can_speak(const struct job *job)
@@ -58,16 +59,17 @@ static void begin_reading(struct schedule *schedule, const struct effect_query *
 static void read_disk(struct schedule *schedule, struct job *job)
 {
     struct health *health = &schedule->causes->health;
-    if (job->health.is_asked || (health->reading_count >= HEALTH_READING_COUNT_MAX && !job->is_channel))
+    if (job->health.is_asked ||
+        (health->reading_count >= HEALTH_READING_COUNT_MAX && !job->health.is_channel))
         return;
     job->health.is_asked = true;
     const struct effect_query query = {
         .query = ++schedule->self->last_query,
         .kind = EFFECT_QUERY_RUNS,
         .job = job->name,
-        .since_ms = job->is_channel ? MAX_OF(schedule->self->wall_ms - READ_CHANNEL_MS, 0) : 0,
+        .since_ms = job->health.is_channel ? MAX_OF(schedule->self->wall_ms - READ_CHANNEL_MS, 0) : 0,
         .until_ms = schedule->self->wall_ms,
-        .limit = job->is_channel ? READ_CHANNEL_COUNT : READ_COUNT};
+        .limit = job->health.is_channel ? READ_CHANNEL_COUNT : READ_COUNT};
     begin_reading(schedule, &query);
 }
 
@@ -89,7 +91,7 @@ bool bulletin_row(struct schedule *schedule, uint64_t query, const struct event_
     health_note(schedule->causes, row);
     const struct ledger_result *result = &row->is.result;
     struct news news;
-    if (job->is_channel && !reading->is_recall && row->kind == EVENT_ROW_RESULT &&
+    if (job->health.is_channel && !reading->is_recall && row->kind == EVENT_ROW_RESULT &&
         result->status == LEDGER_OK && result->count == 1 && result->occurrence.life == job->life &&
         news_decode(&result->occurrence.cause, &news))
         known_result(&job->known, result, &row->signer);
@@ -150,7 +152,7 @@ static struct hash find_hearers(struct schedule *schedule)
             add_hearer(schedule, &rank.nodes[0], &hasher);
         if (channel->tenure.role == TENURE_OWNER)
             add_hearer(schedule, &schedule->self->id, &hasher);
-        hasher_add(&hasher, &channel->definition_id, sizeof channel->definition_id);
+        hasher_add(&hasher, &channel->spec.definition_id, sizeof channel->spec.definition_id);
     }
     return hasher_finish(&hasher);
 }
@@ -177,11 +179,11 @@ static void note_blocked(const struct schedule *schedule, struct job *job)
 {
     int64_t due_ms;
     for (size_t i = 0;
-         stall_may_settle(schedule, job) && job->stall->status == LEDGER_BLOCKED && i < job->slot_count;
+         stall_may_settle(schedule, job) && job->stall->status == LEDGER_BLOCKED && i < job->trigger_count;
          i++) {
-        const struct jobs_slot *slot = &job->slots[i];
+        const struct trigger_state *slot = &job->triggers[i];
         if (slot->compiled &&
-            due_next(slot->compiled, MAX_OF(slot->decided_ms, job->health.good_ms), &due_ms) &&
+            due_next(slot->compiled, MAX_OF(slot->cursor.decided_ms, job->health.good_ms), &due_ms) &&
             due_ms <= schedule->self->wall_ms)
             health_note_bad(job, LEDGER_BLOCKED, due_ms);
     }
@@ -189,7 +191,7 @@ static void note_blocked(const struct schedule *schedule, struct job *job)
 
 bool bulletin_recall(struct schedule *schedule, struct job *job)
 {
-    struct jobs_health *own = &job->health;
+    struct job_health *own = &job->health;
     if (own->is_recalled && sees_to(job))
         note_blocked(schedule, job);
     if (own->is_recalling || schedule->causes->health.reading_count >= HEALTH_READING_COUNT_MAX)
@@ -207,7 +209,7 @@ bool bulletin_recall(struct schedule *schedule, struct job *job)
 void bulletin_keep_job(struct schedule *schedule, struct job *job)
 {
     struct health *health = &schedule->causes->health;
-    struct jobs_health *own = &job->health;
+    struct job_health *own = &job->health;
     if (own->wait_s)
         own->wait_s--;
     if (!sees_to(job))

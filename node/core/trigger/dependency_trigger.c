@@ -61,13 +61,13 @@ static void note_drop(const struct schedule *schedule, struct job *job, uint16_t
 {
     char text[LIMIT_TEXT_SIZE_MAX];
     snprintf(text, sizeof text, "%.200s; `katydid runs %.130s`", reason, name_short_job(job->name));
-    (void)jobs_set_trouble(&job->slots[trigger], text);
-    job->slots[trigger].told_ms = schedule->self->now_ms;
+    (void)jobs_set_trouble(&job->triggers[trigger], text);
+    job->triggers[trigger].drops.reported_ms = schedule->self->now_ms;
 }
 
-void dependency_trigger_forget_drops(const struct schedule *schedule, struct jobs_slot *slot)
+void dependency_trigger_forget_drops(const struct schedule *schedule, struct trigger_state *slot)
 {
-    if (schedule->self->now_ms - slot->told_ms >= HOUR_MS)
+    if (schedule->self->now_ms - slot->drops.reported_ms >= HOUR_MS)
         (void)jobs_set_trouble(slot, "");
 }
 
@@ -98,7 +98,7 @@ static int64_t window_start_ms(const struct schedule *schedule, const struct job
     int64_t window_ms = misfire_catch_up_ms(definition, ENDS_WINDOW_MS);
     if (!window_ms)
         window_ms = 60 * 1000;
-    return MAX_OF(schedule->self->wall_ms - window_ms, stamp_wall_ms(job->since));
+    return MAX_OF(schedule->self->wall_ms - window_ms, stamp_wall_ms(job->spec.since));
 }
 
 static int64_t last_end_ms(const struct ends_view *view, const struct ends_found *found)
@@ -112,7 +112,7 @@ static int64_t last_end_ms(const struct ends_view *view, const struct ends_found
 // The definition is asked for anew for each end: starting something may change which ones are decoded.
 static void look_at(struct schedule *schedule, struct job *job, const struct ends_view *view, size_t newest)
 {
-    for (uint16_t i = 0; i < job->slot_count; i++) {
+    for (uint16_t i = 0; i < job->trigger_count; i++) {
         const struct definition *definition = jobs_definition(schedule->jobs, job);
         const struct upstream_trigger of = {job->name, &definition->triggers[i], i};
         struct ends_found found;
@@ -129,15 +129,15 @@ void dependency_trigger_look(struct schedule *schedule, struct job *job)
 {
     struct ends_view view;
     uint64_t serial = schedule->causes->ends.serial;
-    if (!schedule->self->is_ready || !job->follows || job->ends_seen == serial ||
+    if (!schedule->self->is_ready || !job->spec.has_dependencies || job->events.upstream_serial == serial ||
         !schedule_is_possible(schedule, job))
         return;
     ends_view_init(&view, schedule->causes, job);
     for (size_t i = 0; i < view.count; i++)
-        if (view.items[i]->serial > job->ends_seen)
+        if (view.items[i]->serial > job->events.upstream_serial)
             look_at(schedule, job, &view, i);
     ends_view_deinit(&view);
-    job->ends_seen = serial;
+    job->events.upstream_serial = serial;
 }
 
 void dependency_trigger_tick(struct schedule *schedule)

@@ -7,12 +7,13 @@
 #define NODE_CORE_TRIGGER_DEPENDENCY_TRIGGER_H
 
 struct job;
-struct jobs_slot;
+struct trigger_state;
 struct schedule;
 
 // Makes of the ends that came whatever is not known yet; for an owned job.
 void dependency_trigger_look(struct schedule *schedule, struct job *job);
 void dependency_trigger_tick(struct schedule *schedule); // after every event: once for all that came
-void dependency_trigger_forget_drops(const struct schedule *schedule, struct jobs_slot *slot); // each second
+void dependency_trigger_forget_drops(const struct schedule *schedule,
+                                     struct trigger_state *slot); // each second
 
 #endif

@@ -45,7 +45,7 @@ static bool fits(const struct schedule *schedule, const struct job *job, uint16_
                  const struct event_set_item *item)
 {
     const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
-    return !item->is_denied && item->stamp > job->since && item->expires_ms > schedule->self->wall_ms &&
+    return !item->is_denied && item->stamp > job->spec.since && item->expires_ms > schedule->self->wall_ms &&
            name_fits(trigger->name, item->name) && is_from(schedule, trigger, item);
 }
 
@@ -105,28 +105,28 @@ static void listen(struct schedule *schedule, struct job *job, uint16_t trigger,
 
 static void write_stretch(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    struct jobs_slot *slot = &job->slots[trigger];
+    struct trigger_state *slot = &job->triggers[trigger];
     uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
-    int64_t length_ms = slot->stretch_last_ms - slot->stretch_ms;
+    int64_t length_ms = slot->drops.last_ms - slot->drops.first_ms;
     char reason[96], span[DURATION_TEXT_SIZE];
     duration_print(throttle_ms, span);
     if (throttle_ms)
         snprintf(reason, sizeof reason, "throttled: at most one event in %s", span);
     else
         snprintf(reason, sizeof reason, "expired: more than %d events an hour", (int)EVENT_FATE_PER_HOUR);
-    const struct known_key key = schedule_key(schedule, job, slot, slot->stretch_ms);
+    const struct known_key key = schedule_key(schedule, job, slot, slot->drops.first_ms);
     const struct ledger_verdict shape = {
-        .count = MIN_OF(slot->stretch_count, (uint64_t)length_ms + 1), // one a millisecond
+        .count = MIN_OF(slot->drops.count, (uint64_t)length_ms + 1), // one a millisecond
         .status = throttle_ms ? LEDGER_SKIPPED : LEDGER_MISSED,
         .reason = reason};
-    schedule_verdict(schedule, job, &key, slot->stretch_last_ms, &shape);
-    slot->decided_ms = slot->stretch_last_ms;
-    slot->told_ms = schedule->self->now_ms;
+    schedule_verdict(schedule, job, &key, slot->drops.last_ms, &shape);
+    cursor_merge(&slot->cursor, slot->drops.last_ms);
+    slot->drops.reported_ms = schedule->self->now_ms;
 }
 
-static bool is_unwritten(const struct jobs_slot *slot)
+static bool is_unwritten(const struct trigger_state *slot)
 {
-    return slot->stretch_last_ms > slot->decided_ms;
+    return slot->drops.last_ms > slot->cursor.decided_ms;
 }
 
 static bool is_expiring(const struct schedule *schedule, const struct event_set_item *event)
@@ -144,12 +144,12 @@ static bool is_lost(const struct schedule *schedule, const struct listening *hea
 
 static void begin_stretch(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
 {
-    struct jobs_slot *slot = &job->slots[trigger];
+    struct trigger_state *slot = &job->triggers[trigger];
     if (is_unwritten(slot))
         write_stretch(schedule, job, trigger);
-    slot->stretch_ms = at_ms;
-    slot->stretch_count = 0;
-    slot->told_ms = 0; // to be written at once
+    slot->drops.first_ms = at_ms;
+    slot->drops.count = 0;
+    slot->drops.reported_ms = 0; // to be written at once
 }
 
 // Those that were too many: one range for a stretch of them, written at once and again while it grows. The
@@ -157,21 +157,22 @@ static void begin_stretch(struct schedule *schedule, struct job *job, uint16_t t
 static void settle_lost(struct schedule *schedule, struct job *job, uint16_t trigger,
                         const struct listening *heard)
 {
-    struct jobs_slot *slot = &job->slots[trigger];
+    struct trigger_state *slot = &job->triggers[trigger];
     uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
     int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)EMISSIONS_TELL_MS);
-    slot->stretch_last_ms = MAX_OF(slot->stretch_last_ms, slot->decided_ms);
+    slot->drops.last_ms = MAX_OF(slot->drops.last_ms, slot->cursor.decided_ms);
     for (size_t i = 0; i < heard->count; i++) {
         int64_t at_ms = heard->items[i].at_ms;
-        if (at_ms <= slot->stretch_last_ms || !is_lost(schedule, heard, i))
+        if (at_ms <= slot->drops.last_ms || !is_lost(schedule, heard, i))
             continue;
-        if (!slot->stretch_count || at_ms - slot->stretch_last_ms > gap_ms ||
-            at_ms - slot->stretch_ms > (int64_t)EMISSIONS_STRETCH_MS)
+        if (!slot->drops.count || at_ms - slot->drops.last_ms > gap_ms ||
+            at_ms - slot->drops.first_ms > (int64_t)EMISSIONS_STRETCH_MS)
             begin_stretch(schedule, job, trigger, at_ms);
-        slot->stretch_count++;
-        slot->stretch_last_ms = at_ms;
+        slot->drops.count++;
+        slot->drops.last_ms = at_ms;
     }
-    if (is_unwritten(slot) && (!slot->told_ms || schedule->self->now_ms - slot->told_ms >= EMISSIONS_TELL_MS))
+    if (is_unwritten(slot) &&
+        (!slot->drops.reported_ms || schedule->self->now_ms - slot->drops.reported_ms >= EMISSIONS_TELL_MS))
         write_stretch(schedule, job, trigger);
 }
 
@@ -187,17 +188,17 @@ static void tell_capped(struct schedule *schedule, struct job *job, uint16_t tri
     if (is_capped)
         snprintf(text, sizeof text, "more than %zu events %.80s an hour: what is more waits, or expires",
                  event_fate_per_hour(of->throttle_ms), name_short_job(of->name));
-    if (!jobs_set_trouble(&job->slots[trigger], text))
+    if (!jobs_set_trouble(&job->triggers[trigger], text))
         return;
     story_add(schedule->self, job, NULL, "%s", is_capped ? text : "no more events wait for room in the hour");
     if (is_capped)
         outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name, text);
 }
 
-static void forget_told(struct jobs_slot *slot)
+static void forget_told(struct trigger_state *slot)
 {
-    slot->stretch_last_ms = 0;
-    slot->stretch_count = 0;
+    slot->drops.last_ms = 0;
+    slot->drops.count = 0;
     (void)jobs_set_trouble(slot, "");
 }
 
@@ -221,7 +222,7 @@ static void close_blocked(struct schedule *schedule, struct job *job, uint16_t t
 void event_trigger_look(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     struct listening heard;
-    struct jobs_slot *slot = &job->slots[trigger];
+    struct trigger_state *slot = &job->triggers[trigger];
     schedule->causes->emissions.looked_ms = schedule->self->now_ms;
     close_blocked(schedule, job, trigger);
     if (job->tenure.role != TENURE_OWNER) {

@@ -92,7 +92,8 @@ static bool is_wanted(const struct look *look, const struct job *job)
 {
     const struct definition_trigger *trigger = trigger_of(look);
     bool is_named = !trigger->job_count;
-    if (!job || !job->row || job->is_paused || job == look->job || !(trigger->changes & DEFINITION_OF_JOBS))
+    if (!job || !job->row || job->spec.is_paused || job == look->job ||
+        !(trigger->changes & DEFINITION_OF_JOBS))
         return false;
     for (size_t i = 0; i < trigger->job_count; i++)
         is_named |= upstream_means(trigger->jobs[i], job->name, false);
@@ -109,7 +110,7 @@ static void add_report(struct subject *subject, const struct job *job, const str
         state->is_bad = is_bad;
         state->status = said->status;
         state->bad_ms = said->bad_ms;
-        state->good_ms = job->is_each ? said->bad_ms : said->good_ms;
+        state->good_ms = job->spec.is_per_node ? said->bad_ms : said->good_ms;
     }
     subject->is_seen = true;
 }
@@ -182,7 +183,7 @@ static void ask_for_missed(const struct look *look)
 static void tell(struct look *look, bool is_first_try)
 {
     const struct news_rules rules = {.wall_ms = look->schedule->self->wall_ms,
-                                     .since_ms = stamp_wall_ms(look->job->since),
+                                     .since_ms = stamp_wall_ms(look->job->spec.since),
                                      .patience_ms = (int64_t)trigger_of(look)->delay_ms};
     for (size_t i = 0; i < look->count && look->under_way_count < NEWS_TRIGGER_UNDER_WAY_MAX; i++) {
         const struct subject *subject = &look->subjects[i];

@@ -32,13 +32,14 @@ enum {
 static bool was_there(const struct schedule *schedule, const struct job *job, const struct order *order)
 {
     const struct directory_node *self = directory_find(&schedule->self->directory, &schedule->self->id);
-    return !job->is_each || (self && directory_node_joined_ms(self) <= stamp_wall_ms(order->stamp));
+    return !job->spec.is_per_node || (self && directory_node_joined_ms(self) <= stamp_wall_ms(order->stamp));
 }
 
 // A job that has one owner is that one's to see to, whichever node is to run it (job/placement.h).
 static bool concerns(const struct schedule *schedule, const struct job *job, const struct order *order)
 {
-    return (order->action == ORDER_RUN && job && !job->is_each) || recovery_order_is_for_me(schedule, order);
+    return (order->action == ORDER_RUN && job && !job->spec.is_per_node) ||
+           recovery_order_is_for_me(schedule, order);
 }
 
 // Is it an order to run this job, as it lives, that is to be carried out here?
@@ -158,7 +159,7 @@ void orders_tick(struct schedule *schedule)
         recovery_order_job(order, name);
         struct job *job = jobs_find(schedule->jobs, name);
         if (concerns(schedule, job, order) && is_mine(schedule, job, order) &&
-            (job->tenure.role == TENURE_OWNER || job->settles) &&
+            (job->tenure.role == TENURE_OWNER || job->ranking.records_skips) &&
             schedule->self->storage != EVENT_STORAGE_FAILED && !is_taken_up(job, &row->record->id.hash))
             close_order(schedule, job, &row->record->id.hash);
     }

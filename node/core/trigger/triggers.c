@@ -36,17 +36,22 @@
 
 static bool is_here(const struct schedule *schedule, const struct job *job)
 {
-    return job->row && (job->is_each || jobs_definition(schedule->jobs, job)->node[0]) &&
+    return job->row && (job->spec.is_per_node || jobs_definition(schedule->jobs, job)->node[0]) &&
            jobs_runs_on(schedule->jobs, job, &schedule->self->id);
 }
 
 static bool has_kind(const struct schedule *schedule, const struct job *job,
                      enum definition_trigger_kind kind)
 {
-    for (uint16_t i = 0; i < job->slot_count; i++)
+    for (uint16_t i = 0; i < job->trigger_count; i++)
         if (cause_trigger_kind(schedule->causes, job, i) == kind)
             return true;
     return false;
+}
+
+void triggers_reset_job(struct job *job)
+{
+    job->events = (struct job_events){0};
 }
 
 void triggers_ready(struct schedule *schedule)
@@ -55,7 +60,8 @@ void triggers_ready(struct schedule *schedule)
     happenings->is_boot_new = memcmp(happenings->boot, happenings->boot_done, sizeof happenings->boot) != 0;
     for (size_t i = 0; happenings->is_boot_new && i < schedule->jobs->count; i++) {
         struct job *job = schedule->jobs->items[i];
-        job->awaits_boot = job->waits && is_here(schedule, job) && has_kind(schedule, job, DEFINITION_BOOT);
+        job->events.awaits_boot =
+            job->spec.has_event_trigger && is_here(schedule, job) && has_kind(schedule, job, DEFINITION_BOOT);
     }
     for (size_t i = 0; i < schedule->jobs->count; i++)
         triggers_offer(schedule, schedule->jobs->items[i]);
@@ -67,7 +73,7 @@ static void look_at_boot(struct schedule *schedule, struct job *job)
 {
     const struct hash cause = boot_cause(schedule->causes->happenings.boot, &schedule->self->id);
     bool is_waiting = false;
-    for (uint16_t i = 0; i < job->slot_count; i++) {
+    for (uint16_t i = 0; i < job->trigger_count; i++) {
         const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[i];
         if (trigger->kind != DEFINITION_BOOT)
             continue;
@@ -79,7 +85,7 @@ static void look_at_boot(struct schedule *schedule, struct job *job)
         else
             is_waiting |= ready_ms < delay_ms + CAUSE_BOOT_MS;
     }
-    job->awaits_boot = is_waiting;
+    job->events.awaits_boot = is_waiting;
 }
 
 // The boot is over only when nothing waits any more: whoever is killed before that begins anew, and the
@@ -90,7 +96,7 @@ void triggers_keep_house(struct schedule *schedule)
     if (!happenings->is_boot_new)
         return;
     for (size_t i = 0; i < schedule->jobs->count; i++)
-        if (schedule->jobs->items[i]->awaits_boot)
+        if (schedule->jobs->items[i]->events.awaits_boot)
             return;
     happenings->is_boot_new = false;
     memcpy(happenings->boot_done, happenings->boot, sizeof happenings->boot);
@@ -106,7 +112,8 @@ static bool fits(const struct schedule *schedule, const struct job *job, uint16_
 {
     const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
     const struct directory_node *node = directory_find(&schedule->self->directory, &change->member.node);
-    return node && (trigger->changes & change->member.change) && change->at_ms > stamp_wall_ms(job->since) &&
+    return node && (trigger->changes & change->member.change) &&
+           change->at_ms > stamp_wall_ms(job->spec.since) &&
            schedule->self->now_ms - change->at_now_ms <= COMINGS_NEW_MS &&
            labels_cover(&node->labels, &trigger->where) &&
            (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
@@ -114,10 +121,10 @@ static bool fits(const struct schedule *schedule, const struct job *job, uint16_
 
 static void tell_capped(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    struct jobs_slot *slot = &job->slots[trigger];
-    if (slot->told_ms && schedule->self->now_ms - slot->told_ms < COMINGS_TELL_MS)
+    struct trigger_state *slot = &job->triggers[trigger];
+    if (slot->drops.reported_ms && schedule->self->now_ms - slot->drops.reported_ms < COMINGS_TELL_MS)
         return;
-    slot->told_ms = schedule->self->now_ms;
+    slot->drops.reported_ms = schedule->self->now_ms;
     story_add(schedule->self, job, NULL, "changes of members wait: more than %d within an hour",
               EVENT_FATE_PER_HOUR);
 }
@@ -148,9 +155,9 @@ static void look_at_members(struct schedule *schedule, struct job *job, uint16_t
 
 void triggers_offer(struct schedule *schedule, struct job *job)
 {
-    if (schedule->self->is_ready && job->row && job->waits && has_kind(schedule, job, DEFINITION_FILE) &&
-        jobs_runs_on(schedule->jobs, job, &schedule->self->id))
-        runner_feed_record(schedule->self, &job->definition_id);
+    if (schedule->self->is_ready && job->row && job->spec.has_event_trigger &&
+        has_kind(schedule, job, DEFINITION_FILE) && jobs_runs_on(schedule->jobs, job, &schedule->self->id))
+        runner_feed_record(schedule->self, &job->spec.definition_id);
 }
 
 void triggers_seen(struct schedule *schedule, const struct frame *frame)
@@ -158,7 +165,8 @@ void triggers_seen(struct schedule *schedule, const struct frame *frame)
     for (size_t i = 0; schedule->self->is_ready && i < schedule->jobs->count; i++) {
         struct job *job = schedule->jobs->items[i];
         uint16_t trigger = frame->start.trigger;
-        bool is_meant = job->row && job->waits && hash_equal(&job->definition_id, &frame->start.definition) &&
+        bool is_meant = job->row && job->spec.has_event_trigger &&
+                        hash_equal(&job->spec.definition_id, &frame->start.definition) &&
                         cause_trigger_kind(schedule->causes, job, trigger) == DEFINITION_FILE;
         if (is_meant && schedule_occur(schedule, job, trigger, &frame->start.cause_record))
             story_add(schedule->self, job, NULL, "a file was seen to change: %.120s", frame->name);
@@ -170,9 +178,9 @@ void triggers_watched(struct schedule *schedule, const struct frame *frame)
     for (size_t i = 0; i < schedule->jobs->count; i++) {
         struct job *job = schedule->jobs->items[i];
         uint16_t trigger = frame->start.trigger;
-        bool is_meant = job->row && hash_equal(&job->definition_id, &frame->start.definition) &&
-                        trigger < job->slot_count;
-        if (!is_meant || !jobs_set_trouble(&job->slots[trigger], frame->reason))
+        bool is_meant = job->row && hash_equal(&job->spec.definition_id, &frame->start.definition) &&
+                        trigger < job->trigger_count;
+        if (!is_meant || !jobs_set_trouble(&job->triggers[trigger], frame->reason))
             continue;
         const char *what = frame->reason[0] ? frame->reason : "what it watches can be looked at again";
         story_add(schedule->self, job, NULL, "%s", what);
@@ -196,7 +204,7 @@ static void look_at(struct schedule *schedule, struct job *job, uint16_t trigger
         news_trigger_look(schedule, job, trigger);
         return;
     case DEFINITION_AFTER:
-        dependency_trigger_forget_drops(schedule, &job->slots[trigger]);
+        dependency_trigger_forget_drops(schedule, &job->triggers[trigger]);
         return;
     default:
         return;
@@ -205,12 +213,12 @@ static void look_at(struct schedule *schedule, struct job *job, uint16_t trigger
 
 void triggers_look(struct schedule *schedule, struct job *job)
 {
-    if (!schedule->self->is_ready || !job->row || !job->waits)
+    if (!schedule->self->is_ready || !job->row || !job->spec.has_event_trigger)
         return;
-    if (job->awaits_boot)
+    if (job->events.awaits_boot)
         look_at_boot(schedule, job);
     dependency_trigger_look(schedule, job);
-    for (uint16_t i = 0; i < job->slot_count; i++)
+    for (uint16_t i = 0; i < job->trigger_count; i++)
         look_at(schedule, job, i);
 }
 

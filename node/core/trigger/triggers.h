@@ -29,6 +29,7 @@ struct schedule;
 void triggers_ready(struct schedule *schedule);      // the disk is read and the runner has spoken
 void triggers_tick(struct schedule *schedule);       // after every event
 void triggers_keep_house(struct schedule *schedule); // each second
+void triggers_reset_job(struct job *job);            // for a new incarnation: clears job.events
 // Makes of what happened whatever is not known yet. Each second, and not for all jobs in one step.
 void triggers_look(struct schedule *schedule, struct job *job);
 // This node owns the job, after taking it or whenever an executor may have died: sees to all its due times,

@@ -1,0 +1,30 @@
+// cursor.h - the schedule cursor of one trigger: the time up to which every occurrence has been decided.
+//
+// An occurrence is decided once it has a claim or a skip record. The scheduler only looks for due times
+// after the cursor, so moving it back can run an occurrence twice and moving it too far loses one. All times
+// are wall-clock milliseconds. Other modules read the members, but only cursor.c writes them.
+#ifndef NODE_CORE_JOB_CURSOR_H
+#define NODE_CORE_JOB_CURSOR_H
+
+#include <stdint.h>
+
+struct cursor {
+    int64_t decided_ms;    // the position, inclusive
+    int64_t written_ms;    // the position last written to disk
+    int64_t loaded_ms;     // the position read from disk at startup; 0: none
+    int64_t first_skip_ms; // start of the earliest skip record read at startup; 0: none
+};
+
+// Moves the cursor forward to a time that this node computed. Asserts that the time is not before the cursor.
+void cursor_advance(struct cursor *cursor, int64_t to_ms);
+// Moves the cursor to the later of its position and `to_ms`. Accepts any value, so use it for peer input.
+void cursor_merge(struct cursor *cursor, int64_t to_ms);
+// Moves the cursor in either direction. Only for a new schedule version, after a clock jump, or to replace a
+// skip record with a longer one that has the same start.
+void cursor_reset(struct cursor *cursor, int64_t to_ms);
+
+void cursor_mark_written(struct cursor *cursor); // the current position is on its way to disk
+void cursor_mark_loaded(struct cursor *cursor);  // the current position is what the disk held at startup
+void cursor_note_loaded_skip(struct cursor *cursor, int64_t start_ms); // a skip record was read at startup
+
+#endif
