@@ -6,7 +6,8 @@ endforeach()
 add_test(NAME check.symbols COMMAND ${python} -B "${CMAKE_CURRENT_SOURCE_DIR}/check_symbols.py"
                                     "${CMAKE_BINARY_DIR}" "${CMAKE_C_COMPILER}")
 add_test(NAME check.rooms COMMAND ${python} -B "${CMAKE_CURRENT_SOURCE_DIR}/check_rooms.py" "${CMAKE_BINARY_DIR}")
-set(checks check.format check.layers check.headers check.sizes check.words check.symbols check.rooms)
+add_test(NAME check.writers COMMAND ${python} -B "${CMAKE_CURRENT_SOURCE_DIR}/check_writers.py" "${CMAKE_BINARY_DIR}")
+set(checks check.format check.layers check.headers check.sizes check.words check.symbols check.rooms check.writers)
 if(KATYDID_TESTING)
     add_test(NAME check.release COMMAND ${python} -B "${CMAKE_CURRENT_SOURCE_DIR}/check_release.py"
                                         "${CMAKE_BINARY_DIR}")
