@@ -73,7 +73,7 @@ void *codec_array(struct codec *codec, size_t *count, size_t max, size_t size)
 
 // ---- numbers, whose width on the wire and in the struct may differ ----
 
-bool codec_is_signed(ProtobufCType type)
+static bool codec_is_signed(ProtobufCType type)
 {
     return type == PROTOBUF_C_TYPE_INT32 || type == PROTOBUF_C_TYPE_SINT32 || type == PROTOBUF_C_TYPE_INT64;
 }
@@ -183,7 +183,7 @@ static ProtobufCBinaryData codec_put(const void *data, size_t size)
     return (ProtobufCBinaryData){size, (uint8_t *)(uintptr_t)data};
 }
 
-bool codec_is_zero(const uint8_t *bytes, size_t size)
+static bool codec_is_zero(const uint8_t *bytes, size_t size)
 {
     for (size_t i = 0; i < size; i++)
         if (bytes[i])

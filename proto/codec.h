@@ -214,8 +214,6 @@ void codec_encode(const struct codec_record *record, const void *in, struct buff
 // ---- for a record's own `read` and `write` ----
 
 void codec_check(struct codec *codec, bool holds);
-bool codec_is_signed(ProtobufCType type);
-bool codec_is_zero(const uint8_t *bytes, size_t size);
 void codec_instant(struct codec *codec, int64_t value); // within +-LIMIT_WALL_MS_MAX
 // *count is what the message has; it becomes 0, and the list NULL, when that is over `max`.
 void *codec_array(struct codec *codec, size_t *count, size_t max, size_t size);

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "proto/codec.h"
-#include "proto/codec_json.h"
 #include "proto/control.pb-c.h"
 #include "proto/meter.h"
 
@@ -445,17 +444,6 @@ int64_t control_run_took_ms(const struct control_run *run)
         return -1;
     int64_t elapsed_ms = MAX_OF(run->ended_ms - run->started_ms, 0);
     return elapsed_ms - (int64_t)MIN_OF(run->usage.frozen_ms, (uint64_t)elapsed_ms);
-}
-
-bool control_request_set(struct control_request *request, const char *name, struct bytes value,
-                         struct arena *arena)
-{
-    return codec_json_set(&REQUEST, name, value, arena, request);
-}
-
-void control_request_schema(const char *name, struct buffer *out)
-{
-    codec_json_schema(&REQUEST, name, out);
 }
 
 bool control_is_for_guests(enum control_request_kind kind)

@@ -86,7 +86,7 @@ struct control_request {
 
 enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNHEARD };
 
-enum control_matter { // as in control.proto
+enum control_matter { // what a finding is about
     CONTROL_OF_FLEET,
     CONTROL_OF_NODE,
     CONTROL_OF_CLONE,
@@ -415,11 +415,5 @@ void control_reply_encode(const struct control_reply *reply, struct buffer *out)
 // Returns how long the command ran, not counting the time it was frozen; -1 if the run has not both started
 // and ended, or if the row is a range of due times.
 int64_t control_run_took_ms(const struct control_run *run);
-
-// Sets the field `name` from a URL query value, or appends to it if it is a list. False: invalid value.
-bool control_request_set(struct control_request *request, const char *name, struct bytes value,
-                         struct arena *arena) WARN_UNUSED;
-// Appends the JSON Schema of the field `name`.
-void control_request_schema(const char *name, struct buffer *out);
 
 #endif

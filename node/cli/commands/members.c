@@ -17,16 +17,6 @@ enum { START_MS = 3000 }; // who has been silent since so soon after this agent'
 
 // ---- members ----
 
-static const char *state_text(enum control_state state)
-{
-    static const char *const WORDS[] = {[CONTROL_ALIVE] = "alive",
-                                        [CONTROL_SUSPECT] = "suspect",
-                                        [CONTROL_DEAD] = "dead",
-                                        [CONTROL_LEFT] = "left",
-                                        [CONTROL_UNHEARD] = "unheard"};
-    return WORDS[state];
-}
-
 static struct print_text describe_trouble(const struct control_member *member, uint64_t up_ms)
 {
     const int64_t now_ms = clock_wall_ms(), heard_ms = (now_ms - (int64_t)member->silent_ms) / 60000 * 60000;
@@ -59,7 +49,7 @@ static void add_member(struct grid *grid, const struct control_member *member, u
                  member->labels.items[i].value);
     }
     grid_add_format(grid, "%s%s", member->name, member->self ? " *" : "");
-    grid_add_colour(grid, state_text(member->state), COLOURS[member->state]);
+    grid_add_colour(grid, reply_json_member_states[member->state], COLOURS[member->state]);
     grid_add(grid, member->address[0] ? member->address : "-");
     grid_add(grid, labels[0] ? labels : "-");
     grid_add(grid, member->clock_known ? print_duration(member->clock_offset_ms).text : "-");

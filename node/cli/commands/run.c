@@ -22,6 +22,7 @@
 #include "node/core/ledger/retry.h"
 #include "node/core/trigger/backfill.h"
 #include "node/io/clock.h"
+#include "node/io/json/reply_json.h"
 #include "proto/change.h"
 
 #define WITHIN_MS_DEFAULT (10LL * 60 * 1000)
@@ -254,13 +255,8 @@ static void print_end(const struct control_run *row, const struct part_rows *par
 
 static json_t *end_document(const struct control_run *row, const struct part_rows *parts)
 {
-    json_t *object = json_object();
-    json_object_set_new(object, "run", row->has_run ? document_hex(&row->run, sizeof row->run) : json_null());
-    json_object_set_new(object, "outcome", document_outcome(row->status));
-    json_object_set_new(object, "reason", document_text_or_null(row->reason));
-    json_object_set_new(object, "node", document_text_or_null(row->node));
-    json_object_set_new(object, "exit_code",
-                        row->exit_code >= 0 ? json_integer(row->exit_code) : json_null());
+    json_t *object = reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row},
+                                "run,outcome,reason,node,exit_code");
     if (parts->count)
         json_object_set_new(object, "parts", part_rows_document(parts));
     return object;

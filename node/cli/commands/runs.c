@@ -13,6 +13,7 @@
 #include "node/cli/job/job_time.h"
 #include "node/cli/output/grid.h"
 #include "node/cli/output/local_time.h"
+#include "node/cli/output/part_rows.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/turn.h"
@@ -25,9 +26,7 @@ enum {
 
 struct list {
     struct zone_file zone;
-    struct control_run *rows; // owned
-    struct arena texts;       // of theirs
-    size_t count, capacity;
+    struct part_rows runs;
     struct queues queues; // of the nodes of open rows
     bool is_long;
     size_t id_size;      // hexadecimal digits that tell all ids apart
@@ -36,16 +35,6 @@ struct list {
     bool has_triggers;   // several of one job: then each row names its own
     const char *problem; // what is amiss with the one job; NULL: nothing
 };
-
-static void keep(struct list *list, const struct control_run *run)
-{
-    struct control_run *row = APPEND(list->rows, list->count, list->capacity);
-    *row = *run;
-    const char **texts[] = {&row->job,    &row->owner,        &row->node,
-                            &row->reason, &row->trigger_text, &row->part_text};
-    for (size_t i = 0; i < COUNT_OF(texts); i++)
-        *texts[i] = arena_text(&list->texts, bytes_of_text(*texts[i]));
-}
 
 static const struct control_turn *find_turn(const struct list *list, const struct control_run *row)
 {
@@ -56,22 +45,25 @@ static const struct control_turn *find_turn(const struct list *list, const struc
 // Only its node knows where an open run stands in the queue.
 static void add_turns(const struct client *client, const char *job, struct list *list)
 {
-    const char **nodes = base_alloc(list->count + 1, sizeof *nodes);
+    const char **nodes = base_alloc(list->runs.count + 1, sizeof *nodes);
     size_t count = 0;
-    for (size_t i = 0; i < list->count; i++)
-        if (list->rows[i].status == LEDGER_OPEN && list->rows[i].has_run && !list->rows[i].part_count)
-            nodes[count++] = list->rows[i].node;
+    for (size_t i = 0; i < list->runs.count; i++)
+        if (list->runs.rows[i].status == LEDGER_OPEN && list->runs.rows[i].has_run &&
+            !list->runs.rows[i].part_count)
+            nodes[count++] = list->runs.rows[i].node;
     if (count)
         queues_ask_beside(client, job, nodes, count, &list->queues);
     free(nodes);
-    for (struct control_run *row = list->rows; count && row < list->rows + list->count; row++) {
+    for (struct control_run *row = list->runs.rows; count && row < list->runs.rows + list->runs.count;
+         row++) {
         const struct control_turn *turn = find_turn(list, row);
         if (!turn)
             continue;
         row->usage.waited_ms = turn->waited_ms;
         row->usage.frozen_ms = turn->frozen_ms;
         if (turn->state != CONTROL_RUNNING)
-            row->reason = arena_text(&list->texts, bytes_of_text(turn_sentence(turn, clock_wall_ms()).text));
+            row->reason =
+                arena_text(&list->runs.texts, bytes_of_text(turn_sentence(turn, clock_wall_ms()).text));
     }
 }
 
@@ -93,10 +85,10 @@ static int compare_ids(const void *a, const void *b)
 static size_t distinct_size(const struct list *list)
 {
     size_t size = RUN_REF_SHOWN_SIZE, count = 0;
-    struct run_id *ids = base_alloc(MAX_OF(list->count, (size_t)1), sizeof *ids);
-    for (size_t i = 0; i < list->count; i++) {
-        if (list->rows[i].has_run)
-            ids[count++] = list->rows[i].run;
+    struct run_id *ids = base_alloc(MAX_OF(list->runs.count, (size_t)1), sizeof *ids);
+    for (size_t i = 0; i < list->runs.count; i++) {
+        if (list->runs.rows[i].has_run)
+            ids[count++] = list->runs.rows[i].run;
     }
     qsort(ids, count, sizeof *ids, compare_ids);
     for (size_t i = 1; i < count; i++) {
@@ -177,9 +169,9 @@ static bool differ(const struct control_run *a, const struct control_run *b)
 
 static bool has_several_triggers(const struct list *list)
 {
-    for (size_t i = 0; i < list->count; i++)
+    for (size_t i = 0; i < list->runs.count; i++)
         for (size_t k = 0; k < i; k++)
-            if (differ(&list->rows[i], &list->rows[k]))
+            if (differ(&list->runs.rows[i], &list->runs.rows[k]))
                 return true;
     return false;
 }
@@ -205,12 +197,13 @@ static void print_grid(struct list *list)
     headings[count++] = "REASON";
     grid_init(&grid, headings + list->has_job, count - list->has_job);
     list->id_size = distinct_size(list);
-    for (size_t i = 0; i < list->count; i++)
-        list->has_seconds |= list->rows[i].due_ms / 1000 % 60 || list->rows[i].last_due_ms / 1000 % 60;
-    for (size_t i = 0; i < list->count; i++)
-        if (list->has_job || !list->rows[i].is_part || list->rows[i].status != LEDGER_OK)
-            add_row(list, &list->rows[i], &grid);
-    if (list->count)
+    for (size_t i = 0; i < list->runs.count; i++)
+        list->has_seconds |=
+            list->runs.rows[i].due_ms / 1000 % 60 || list->runs.rows[i].last_due_ms / 1000 % 60;
+    for (size_t i = 0; i < list->runs.count; i++)
+        if (list->has_job || !list->runs.rows[i].is_part || list->runs.rows[i].status != LEDGER_OK)
+            add_row(list, &list->runs.rows[i], &grid);
+    if (list->runs.count)
         grid_print(&grid, stdout);
     grid_deinit(&grid);
 }
@@ -218,7 +211,8 @@ static void print_grid(struct list *list)
 static void print_document(const struct list *list, const struct control_reply *end)
 {
     json_t *items = json_array(), *parts = items;
-    for (const struct control_run *row = list->rows; list->count && row < list->rows + list->count; row++) {
+    for (const struct control_run *row = list->runs.rows;
+         list->runs.count && row < list->runs.rows + list->runs.count; row++) {
         json_t *object = reply_json_run(row);
         json_object_set_new(object, "queue", reply_json_turn(find_turn(list, row)));
         json_array_append_new(row->is_part ? parts : items, object);
@@ -245,7 +239,7 @@ static int show(const struct command_line *line, struct client *client, struct c
     struct control_reply reply;
     client_send(client, request);
     while (client_next(client, CONTROL_REPLY_RUN, &reply))
-        keep(list, &reply.is.run);
+        part_rows_add(&list->runs, &reply.is.run);
     int status = (int)client->end.exit_status;
     if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
         return client_end(client);
@@ -254,7 +248,7 @@ static int show(const struct command_line *line, struct client *client, struct c
         print_document(list, &client->end);
     else
         print_grid(list);
-    bool is_empty = list->count == 0 && status == COMMAND_DONE && !command_line_has(line, "json");
+    bool is_empty = list->runs.count == 0 && status == COMMAND_DONE && !command_line_has(line, "json");
     if (is_empty && list->problem)
         print_notice("nothing has run: %s", list->problem);
     else if (is_empty)
@@ -273,7 +267,7 @@ static int open_zone(const struct command_line *line, struct session *session, c
     if (status == COMMAND_DONE)
         status = job_time_open_zone(line, view->row ? &view->signed_.definition : NULL, &list->zone);
     if (view->row && view->row->problem[0])
-        list->problem = arena_text(&list->texts, bytes_of_text(view->row->problem));
+        list->problem = arena_text(&list->runs.texts, bytes_of_text(view->row->problem));
     return status;
 }
 
@@ -282,7 +276,7 @@ int commands_runs(const struct command_line *line)
     const char *typed = command_line_argument(line, 0);
     struct session session = {0};
     struct list list = {
-        .has_job = typed != NULL, .is_long = command_line_has(line, "long"), .texts.ceiling = SIZE_MAX};
+        .has_job = typed != NULL, .is_long = command_line_has(line, "long"), .runs.texts.ceiling = SIZE_MAX};
     char name[NAME_JOB_ROOM] = "";
     struct control_request request = {.kind = CONTROL_RUNS, .job = name};
     int status = typed ? job_view_name(typed, name) : COMMAND_DONE;
@@ -295,8 +289,7 @@ int commands_runs(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = show(line, &session.client, &request, &list);
     session_close(&session);
-    arena_deinit(&list.texts);
     queues_deinit(&list.queues);
-    free(list.rows);
+    part_rows_deinit(&list.runs);
     return status;
 }

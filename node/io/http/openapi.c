@@ -5,146 +5,131 @@
 #include "node/io/http/route.h"
 #include "node/io/json/reply_json.h"
 
+#define NAME_PATTERN "[A-Za-z0-9][A-Za-z0-9._-]{0,%d}"
+
 static const struct {
-    unsigned status;
-    const char *meaning;
-} REFUSALS[] = {
-    {400, "The request is invalid"},
-    {401, "The token is missing or wrong"},
-    {403, "The Origin header does not match this host"},
-    {404, "There is no such job, run or node"},
-    {409, "The operation failed, or a record was rejected"},
-    {413, "The body is too large"},
-    {429, "Too many concurrent requests"},
-    {431, "The request headers are too large"},
-    {503, "The agent is not responding"},
+    const char *status, *meaning;
+} ERRORS[] = {
+    {"400", "The request is invalid"},
+    {"401", "The token is missing or wrong"},
+    {"403", "The Origin header does not match this host"},
+    {"404", "There is no such job, run or node"},
+    {"409", "The operation failed, or a record was rejected"},
+    {"413", "The body is too large"},
+    {"429", "Too many concurrent requests"},
+    {"431", "The request headers are too large"},
+    {"503", "The agent is not responding"},
 };
 
-// Written with ' for ", which no text here has.
-static void add(struct buffer *out, const char *text)
+static json_t *reference(const char *section, const char *name)
 {
-    for (; *text; text++)
-        buffer_add_u8(out, *text == '\'' ? '"' : (uint8_t)*text);
+    return json_pack("{s:o}", "$ref", json_sprintf("#/components/%s/%s", section, name));
 }
 
-static void add_reference(struct buffer *out, const char *section, const char *name)
+// `kinds` has the bit 1 << kind for each kind of reply that the response may hold.
+static json_t *response_schema(uint32_t kinds)
 {
-    buffer_add_format(out, "{\"$ref\":\"#/components/%s/%s\"}", section, name);
+    json_t *replies = json_object();
+    for (unsigned kind = CONTROL_REPLY_END + 1; kind <= CONTROL_REPLY_KIND_MAX; kind++)
+        if (kinds >> kind & 1)
+            json_object_set_new(replies, reply_json_name(kind), reference("schemas", reply_json_name(kind)));
+    json_t *reply = json_pack("{s:s, s:i, s:i, s:b, s:o}", "type", "object", "minProperties", 1,
+                              "maxProperties", 1, "additionalProperties", false, "properties", replies);
+    return json_pack("{s:s, s:[s,s], s:{s:{s:s, s:o}, s:o}}", "type", "object", "required", "replies", "end",
+                     "properties", "replies", "type", "array", "items", reply, "end",
+                     reference("schemas", "end"));
 }
 
-// An object with one of these parts.
-static void add_reply(struct buffer *out, uint32_t replies)
+static json_t *success(const struct route *route)
 {
-    size_t count = 0;
-    add(out,
-        "{'type':'object','minProperties':1,'maxProperties':1,'additionalProperties':false,'properties':{");
-    for (int kind = CONTROL_REPLY_END + 1; kind <= CONTROL_REPLY_KIND_MAX; kind++) {
-        const char *name = reply_json_name((enum control_reply_kind)kind);
-        if (!(replies >> kind & 1))
-            continue;
-        buffer_add_format(out, "%s\"%s\":", count++ ? "," : "", name);
-        add_reference(out, "schemas", name);
-    }
-    add(out, "}}");
-}
-
-static void add_answer(struct buffer *out, uint32_t replies)
-{
-    add(out,
-        "{'type':'object','required':['replies','end'],'properties':{'replies':{'type':'array','items':");
-    add_reply(out, replies);
-    add(out, "},'end':");
-    add_reference(out, "schemas", "end");
-    add(out, "}}");
-}
-
-static void add_success(struct buffer *out, const struct route *route)
-{
-    add(out, "'200':{'description':'");
-    add(out,
-        route->format == &format_events ? "Server-sent events, each named after its schema:" : "Success");
-    for (int kind = CONTROL_REPLY_END; route->format == &format_events && kind <= CONTROL_REPLY_KIND_MAX;
+    const struct format *format = route->format;
+    struct buffer text = {0};
+    buffer_add_text(&text, format == &format_events ? "Server-sent events, named after their schemas: end"
+                                                    : "Success");
+    for (unsigned kind = CONTROL_REPLY_END; format == &format_events && kind <= CONTROL_REPLY_KIND_MAX;
          kind++)
-        if (kind == CONTROL_REPLY_END || route->replies >> kind & 1)
-            buffer_add_format(out, " %s", reply_json_name((enum control_reply_kind)kind));
-    buffer_add_format(out, "\",\"content\":{\"%.*s\":{", (int)strcspn(route->format->type, ";"),
-                      route->format->type);
-    if (route->format == &format_json) {
-        add(out, "'schema':");
-        add_answer(out, route->replies);
-    }
-    if (route->format == &format_prometheus)
-        add(out, "},'" FORMAT_OPENMETRICS "':{");
-    add(out, "}}}");
+        if (route->replies >> kind & 1)
+            buffer_add_format(&text, ", %s", reply_json_name(kind));
+    json_t *content = json_pack("{s%:{s:o*}}", format->type, strcspn(format->type, ";"), "schema",
+                                format == &format_json ? response_schema(route->replies) : NULL);
+    if (format == &format_prometheus)
+        json_object_set_new(content, FORMAT_OPENMETRICS, json_object());
+    json_t *response = json_pack("{s:s%, s:o}", "description", text.data, text.size, "content", content);
+    buffer_deinit(&text);
+    return response;
 }
 
-static void add_parameters(struct buffer *out, const struct route *route)
+static json_t *parameter_schema(const struct route_parameter *parameter)
 {
-    add(out, "'parameters':[");
+    if (parameter->type == ROUTE_BOOL)
+        return json_pack("{s:s}", "type", "boolean");
+    if (parameter->type == ROUTE_INTEGER)
+        return json_pack("{s:s, s:I, s:I}", "type", "integer", "minimum", (json_int_t)parameter->min,
+                         "maximum", (json_int_t)parameter->max);
+    if (parameter->type == ROUTE_JOB)
+        return json_pack("{s:s, s:o}", "type", "string", "pattern",
+                         json_sprintf("^(" NAME_PATTERN "/)?" NAME_PATTERN "$", LIMIT_NAME_SIZE_MAX - 1,
+                                      LIMIT_NAME_SIZE_MAX - 1));
+    if (parameter->type == ROUTE_NAMES)
+        return json_pack("{s:s, s:i, s:{s:s}}", "type", "array", "maxItems", CONTROL_NAME_COUNT_MAX, "items",
+                         "type", "string");
+    return json_pack("{s:s}", "type", "string");
+}
+
+static json_t *records_body(void)
+{
+    json_t *records =
+        json_pack("{s:s, s:i, s:{s:s, s:s}}", "type", "array", "maxItems", CONTROL_RECORD_COUNT_MAX, "items",
+                  "type", "string", "contentEncoding", "base64");
+    return json_pack("{s:b, s:{s:{s:{s:s, s:[s], s:{s:o}}}}}", "required", true, "content",
+                     "application/json", "schema", "type", "object", "required", "records", "properties",
+                     "records", records);
+}
+
+static json_t *path_item(const struct route *route)
+{
+    json_t *parameters = json_array(), *responses = json_pack("{s:o}", "200", success(route));
+    bool is_post = route->kind == CONTROL_PUT;
     for (size_t i = 0; i < ROUTE_PARAMETER_COUNT_MAX && route->parameters[i].name; i++) {
         const struct route_parameter *parameter = &route->parameters[i];
-        buffer_add_format(out, "{\"name\":\"%s\",\"in\":\"query\",\"required\":%s,\"description\":",
-                          parameter->name, parameter->is_required ? "true" : "false");
-        buffer_add_quoted(out, parameter->meaning);
-        add(out, ",'schema':");
-        control_request_schema(parameter->name, out);
-        add(out, "},");
+        json_array_append_new(parameters,
+                              json_pack("{s:s, s:s, s:b, s:s, s:o}", "name", parameter->name, "in", "query",
+                                        "required", parameter->is_required, "description", parameter->meaning,
+                                        "schema", parameter_schema(parameter)));
     }
-    add_reference(out, "parameters", "fields");
-    add(out, "],");
+    json_array_append_new(parameters, reference("parameters", "fields"));
+    for (size_t i = 0; i < COUNT_OF(ERRORS); i++)
+        json_object_set_new(responses, ERRORS[i].status, reference("responses", ERRORS[i].status));
+    return json_pack("{s:{s:s, s:o, s:o*, s:o}}", is_post ? "post" : "get", "summary", route->summary,
+                     "parameters", parameters, "requestBody", is_post ? records_body() : NULL, "responses",
+                     responses);
 }
 
-static void add_route(struct buffer *out, const struct route *route)
+static json_t *components(void)
 {
-    buffer_add_format(out, "\"%s\":{\"%s\":{\"summary\":", route->path,
-                      route->kind == CONTROL_PUT ? "post" : "get");
-    buffer_add_quoted(out, route->summary);
-    add(out, ",");
-    add_parameters(out, route);
-    if (route->kind == CONTROL_PUT) {
-        add(out, "'requestBody':{'required':true,'content':{'application/json':{'schema':"
-                 "{'type':'object','required':['records'],'properties':{'records':");
-        control_request_schema("records", out);
-        add(out, "}}}}},");
-    }
-    add(out, "'responses':{");
-    add_success(out, route);
-    for (size_t i = 0; i < COUNT_OF(REFUSALS); i++)
-        buffer_add_format(out, ",\"%u\":{\"$ref\":\"#/components/responses/%u\"}", REFUSALS[i].status,
-                          REFUSALS[i].status);
-    add(out, "}}}");
-}
-
-static void add_components(struct buffer *out)
-{
-    add(out, "'securitySchemes':{'token':{'type':'http','scheme':'bearer'}},"
-             "'parameters':{'fields':{'name':'fields','in':'query','schema':{'type':'string'},"
-             "'description':'Comma-separated keys to include in each object'}},'responses':{");
-    for (size_t i = 0; i < COUNT_OF(REFUSALS); i++)
-        buffer_add_format(out,
-                          "%s\"%u\":{\"description\":\"%s\",\"content\":{\"application/json\":"
-                          "{\"schema\":{\"$ref\":\"#/components/schemas/refusal\"}}}}",
-                          i ? "," : "", REFUSALS[i].status, REFUSALS[i].meaning);
-    add(out, "},'schemas':{'refusal':");
-    add_answer(out, UINT32_MAX);
-    for (int kind = CONTROL_REPLY_END; kind <= CONTROL_REPLY_KIND_MAX; kind++) {
-        buffer_add_format(out, ",\n\"%s\":", reply_json_name((enum control_reply_kind)kind));
-        document_append(reply_json_schema((enum control_reply_kind)kind), out);
-    }
-    add(out, "}");
+    json_t *responses = json_object(), *schemas = json_pack("{s:o}", "error", response_schema(UINT32_MAX));
+    json_t *fields = json_pack("{s:s, s:s, s:{s:s}, s:s}", "name", "fields", "in", "query", "schema", "type",
+                               "string", "description", "Comma-separated keys to include in each object");
+    for (size_t i = 0; i < COUNT_OF(ERRORS); i++)
+        json_object_set_new(responses, ERRORS[i].status,
+                            json_pack("{s:s, s:{s:{s:o}}}", "description", ERRORS[i].meaning, "content",
+                                      "application/json", "schema", reference("schemas", "error")));
+    for (unsigned kind = CONTROL_REPLY_END; kind <= CONTROL_REPLY_KIND_MAX; kind++)
+        json_object_set_new(schemas, reply_json_name(kind), reply_json_schema(kind));
+    return json_pack("{s:{s:{s:s, s:s}}, s:{s:o}, s:o, s:o}", "securitySchemes", "token", "type", "http",
+                     "scheme", "bearer", "parameters", "fields", fields, "responses", responses, "schemas",
+                     schemas);
 }
 
 void openapi_write(struct buffer *out)
 {
-    add(out,
-        "{'openapi':'3.1.0','info':{'title':'katydid','version':'" KATYDID_VERSION "','description':"
-        "'Any node answers for the whole fleet. The objects are those that `katydid COMMAND --json` prints. "
-        "end.unreachable lists the nodes that could not be queried.'},'security':[{'token':[]}],'paths':{");
-    for (size_t i = 0; route_at(i); i++) {
-        add(out, i ? ",\n" : "\n");
-        add_route(out, route_at(i));
-    }
-    add(out, "},\n'components':{");
-    add_components(out);
-    add(out, "}}\n");
+    json_t *paths = json_object();
+    json_t *info = json_pack("{s:s, s:s, s:s}", "title", "katydid", "version", KATYDID_VERSION, "description",
+                             "Any node answers for the whole fleet, with the objects that `katydid COMMAND "
+                             "--json` prints. end.unreachable lists the nodes that could not be queried.");
+    for (size_t i = 0; route_at(i); i++)
+        json_object_set_new(paths, route_at(i)->path, path_item(route_at(i)));
+    document_append(json_pack("{s:s, s:o, s:[{s:[]}], s:o, s:o}", "openapi", "3.1.0", "info", info,
+                              "security", "token", "paths", paths, "components", components()),
+                    out);
 }

@@ -5,18 +5,28 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/wire.h"
+
 // clang-format off
 #define PART(kind)            (1u << CONTROL_REPLY_##kind)
 #define JSON(kind, replies)   CONTROL_##kind, replies, &format_json, ROUTE_ENDS
-#define TAKES(name, meaning)  {name, meaning, false}
-#define NEEDS(name, meaning)  {name, meaning, true}
-#define LOCAL                 TAKES("local", "Do not query other nodes")
-#define LIMIT                 TAKES("limit", "Maximum number of results")
-#define AFTER                 TAKES("after", "For paging: only jobs whose names sort after this one")
-#define OF_JOB                TAKES("job", "Only this job")
-#define OF_RUN                TAKES("run", "A run id, or a prefix of one")
-#define OF_LAST_RUN           TAKES("job", "The last run of this job")
-#define WITHOUT_JOBS          TAKES("without_jobs", "Only the metrics of nodes, which is faster")
+#define MEMBER(name)          offsetof(struct control_request, name), sizeof (struct control_request){0}.name
+#define TAKES(name, type, meaning) {#name, meaning, MEMBER(name), type, false}
+#define NEEDS(name, type, meaning) {#name, meaning, MEMBER(name), type, true}
+#define BOOL                  ROUTE_BOOL, 0, NAME_ROOM
+#define RANGE(min, max)       ROUTE_INTEGER, min, max
+#define TIME                  RANGE(-LIMIT_WALL_MS_MAX, LIMIT_WALL_MS_MAX)
+#define TEXT                  ROUTE_TEXT, 0, LIMIT_TEXT_SIZE_MAX
+#define SUBSTRING             ROUTE_TEXT, 0, NAME_JOB_ROOM - 1
+#define JOB_NAME              ROUTE_JOB, 0, NAME_JOB_ROOM - 1
+#define NAMES                 ROUTE_NAMES, 0, LIMIT_TEXT_SIZE_MAX
+#define LOCAL                 TAKES(local, BOOL, "Do not query other nodes")
+#define LIMIT                 TAKES(limit, RANGE(0, UINT32_MAX), "Maximum number of results")
+#define AFTER                 TAKES(after, JOB_NAME, "For paging: only jobs whose names sort after this one")
+#define OF_JOB                TAKES(job, JOB_NAME, "Only this job")
+#define OF_RUN                TAKES(run, TEXT, "A run id, or a prefix of one")
+#define OF_LAST_RUN           TAKES(job, JOB_NAME, "The last run of this job")
+#define WITHOUT_JOBS          TAKES(without_jobs, BOOL, "Only the metrics of nodes, which is faster")
 
 static const struct route ROUTES[] = {
     {"/v1/status", "The status of this node, and the problems in the fleet",
@@ -27,56 +37,56 @@ static const struct route ROUTES[] = {
 
     {"/v1/jobs", "Jobs, sorted by name",
      JSON(JOBS, PART(JOB) | PART(TALLY)),
-     {TAKES("search", "A substring of the name, case-insensitive"),
-      TAKES("failed", "Only jobs that need attention: the last run failed, or there is a problem"),
-      TAKES("paused", "Only paused jobs"),
-      TAKES("conflicts", "Only jobs with conflicting definitions"),
-      TAKES("node", "Only jobs owned by this node"),
-      TAKES("at_ms", "Only jobs due by this time, soonest first"),
-      TAKES("limit", "Maximum number of results; adds a tally of all matches"),
+     {TAKES(search, SUBSTRING, "A substring of the name, case-insensitive"),
+      TAKES(failed, BOOL, "Only jobs that need attention: the last run failed, or there is a problem"),
+      TAKES(paused, BOOL, "Only paused jobs"),
+      TAKES(conflicts, BOOL, "Only jobs with conflicting definitions"),
+      TAKES(node, TEXT, "Only jobs owned by this node"),
+      TAKES(at_ms, TIME, "Only jobs due by this time, soonest first"),
+      TAKES(limit, RANGE(0, UINT32_MAX), "Maximum number of results; adds a tally of all matches"),
       AFTER, LOCAL}},
 
     {"/v1/job", "One job, with its next due times",
-     JSON(JOB, PART(JOB)), {NEEDS("job", "The name of the job"), LOCAL}},
+     JSON(JOB, PART(JOB)), {NEEDS(job, JOB_NAME, "The name of the job"), LOCAL}},
 
     {"/v1/owner", "The owner and replicas of a job, or which nodes would take over the jobs of failed nodes",
      JSON(OWNER, PART(OWNER) | PART(TALLY)),
-     {TAKES("job", "The name of the job. Default: all jobs owned by `names`, and a tally"),
-      TAKES("names", "Assume that these nodes are offline"),
-      TAKES("failed", "Only jobs that no other node could take over"),
+     {TAKES(job, JOB_NAME, "The name of the job. Default: all jobs owned by `names`, and a tally"),
+      TAKES(names, NAMES, "Assume that these nodes are offline"),
+      TAKES(failed, BOOL, "Only jobs that no other node could take over"),
       AFTER, LIMIT}},
 
     {"/v1/queue", "The running and waiting runs of each node",
      JSON(QUEUE, PART(QUEUE)),
      {OF_JOB,
-      TAKES("names", "Only these nodes"),
-      TAKES("limit", "Maximum number of runs per node"),
+      TAKES(names, NAMES, "Only these nodes"),
+      TAKES(limit, RANGE(0, UINT32_MAX), "Maximum number of runs per node"),
       LOCAL}},
 
     {"/v1/runs", "The outcome of each due time, newest first",
      JSON(RUNS, PART(RUN)),
      {OF_JOB,
-      TAKES("since_ms", "Due at or after this time"),
-      TAKES("until_ms", "Due at or before this time. Returns a page of about `limit` runs; "
+      TAKES(since_ms, TIME, "Due at or after this time"),
+      TAKES(until_ms, TIME, "Due at or before this time. Returns a page of about `limit` runs; "
                         "pass end.next_ms for the next page"),
-      TAKES("failed", "Only runs whose outcome is not ok"),
-      TAKES("duplicates", "Only due times that ran more than once"),
-      TAKES("keepers", "With `job`: query only its current replicas. "
+      TAKES(failed, BOOL, "Only runs whose outcome is not ok"),
+      TAKES(duplicates, BOOL, "Only due times that ran more than once"),
+      TAKES(keepers, BOOL, "With `job`: query only its current replicas. "
                        "Cheaper in a large fleet, but may miss the latest runs"),
       OF_RUN, LIMIT, LOCAL}},
 
     {"/v1/story", "The event log, oldest first: takeovers, agent starts, nodes going offline",
      JSON(STORY, PART(STORY)),
-     {TAKES("job", "Only entries about this job or about nodes"),
-      TAKES("since_ms", "At or after this time; pass end.next_ms for the next page"),
-      TAKES("until_ms", "At or before this time"),
+     {TAKES(job, JOB_NAME, "Only entries about this job or about nodes"),
+      TAKES(since_ms, TIME, "At or after this time; pass end.next_ms for the next page"),
+      TAKES(until_ms, TIME, "At or before this time"),
       LIMIT, LOCAL}},
 
     {"/v1/why", "The outcome and the event log of one due time",
      JSON(WHY, PART(WHY)),
-     {NEEDS("job", "The name of the job"),
-      TAKES("at_ms", "The due time. Default: the last one"),
-      TAKES("run", "Selects a run if several were due at that time"),
+     {NEEDS(job, JOB_NAME, "The name of the job"),
+      TAKES(at_ms, TIME, "The due time. Default: the last one"),
+      TAKES(run, TEXT, "Selects a run if several were due at that time"),
       LOCAL}},
 
     {"/v1/logs", "The output of a run; for a fan-out run, its tasks",
@@ -100,7 +110,8 @@ static const struct route ROUTES[] = {
      CONTROL_METRICS, 0, &format_prometheus, ROUTE_ENDS, {WITHOUT_JOBS, LOCAL}},
 
     {"/v1/authority", "The signed records that define the operators and the nodes",
-     JSON(AUTHORITY, PART(RECORD)), {TAKES("from_number", "Start at this entry of the authority log")}},
+     JSON(AUTHORITY, PART(RECORD)),
+     {TAKES(from_number, RANGE(0, INT64_MAX), "Start at this entry of the authority log")}},
 
     {"/v1/records", "Submits records signed by an operator; responds once they are on disk",
      JSON(PUT, PART(PUT)), {{0}}},
@@ -134,6 +145,7 @@ struct reading {
     struct http_client *client;
     struct arena arena;
     struct control_request request;
+    const char *names[CONTROL_NAME_COUNT_MAX];
     const char *only;
     bool is_given[ROUTE_PARAMETER_COUNT_MAX];
 };
@@ -163,6 +175,45 @@ const char *route_find_value(const char *query, const char *name, struct arena *
     return NULL;
 }
 
+static bool parse_number(const struct route_parameter *parameter, const char *text, void *member)
+{
+    const char *digits = text + (text[0] == '-');
+    size_t count = strspn(digits, "0123456789");
+    int64_t value = parameter->type == ROUTE_BOOL ? strcmp(text, "true") == 0 : strtoll(text, NULL, 10);
+    wire_store((uint64_t)value, member, parameter->size);
+    if (parameter->type == ROUTE_BOOL)
+        return value || strcmp(text, "false") == 0;
+    return count && count <= 18 && !digits[count] && value >= parameter->min && value <= parameter->max;
+}
+
+// `value` is in the arena and zero-terminated. Returns false if it is invalid for the parameter.
+static bool set_parameter(struct reading *reading, const struct route_parameter *parameter,
+                          struct bytes value)
+{
+    struct control_request *request = &reading->request;
+    void *member = (uint8_t *)request + parameter->offset;
+    const char *text = (const char *)value.data;
+    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    if (!name_is_text(value, parameter->type == ROUTE_INTEGER ? NAME_ROOM : (size_t)parameter->max))
+        return false;
+    if (parameter->type == ROUTE_BOOL || parameter->type == ROUTE_INTEGER)
+        return parse_number(parameter, text, member);
+    if (parameter->type == ROUTE_NAMES) {
+        if (request->name_count == COUNT_OF(reading->names))
+            return false;
+        member = &reading->names[request->name_count++];
+        request->names = reading->names;
+    } else if (parameter->type == ROUTE_JOB) {
+        char *job = arena_take(&reading->arena, NAME_JOB_ROOM, 1);
+        if (!name_split_job(text, namespace_name, name))
+            return false;
+        name_join_job(namespace_name, name, job);
+        text = job;
+    }
+    *(const char **)member = text;
+    return true;
+}
+
 static bool take_parameter(struct reading *reading, struct bytes name, struct bytes value)
 {
     const struct route_parameter *parameters = reading->route->parameters;
@@ -173,8 +224,7 @@ static bool take_parameter(struct reading *reading, struct bytes name, struct by
     for (size_t i = 0; i < ROUTE_PARAMETER_COUNT_MAX && parameters[i].name; i++) {
         if (!bytes_equal(name, bytes_of_text(parameters[i].name)))
             continue;
-        reading->is_given[i] =
-            control_request_set(&reading->request, parameters[i].name, value, &reading->arena);
+        reading->is_given[i] = set_parameter(reading, &parameters[i], value);
         if (!reading->is_given[i])
             http_refuse(reading->client, 400, "%s cannot have that value; /openapi.json says which it can",
                         parameters[i].name);

@@ -17,8 +17,19 @@ enum route_life {
     ROUTE_BROADCAST, // never, and tells all its clients the same from the moment they come
 };
 
-struct route_parameter {
+enum route_type {
+    ROUTE_BOOL, // "true" or "false"
+    ROUTE_INTEGER,
+    ROUTE_TEXT,
+    ROUTE_JOB,   // a job name, with or without its namespace
+    ROUTE_NAMES, // may be repeated; fills control_request.names
+};
+
+struct route_parameter { // sets the member of struct control_request that has the same name
     const char *name, *meaning;
+    size_t offset, size; // of that member
+    enum route_type type;
+    int64_t min, max; // the range of an integer; for the others, `max` is the length in bytes
     bool is_required;
 };
 

@@ -3,7 +3,7 @@
 #include "node/io/json/job_json.h"
 
 // Each list is in the order of its enumeration.
-static const char *const MEMBER_STATES[] = {"alive", "suspect", "dead", "left", "unheard"};
+const char *const reply_json_member_states[] = {"alive", "suspect", "dead", "left", "unheard"};
 static const char *const CONFINEMENTS[] = {"no", "partly", "full"};
 static const char *const STORAGE_STATES[] = {"ok", "full", "failed"};
 static const char *const MATTERS[] = {"fleet", "node", "clone", "job", "channel", "operator", "more"};
@@ -70,7 +70,7 @@ static void describe_member(struct object out, const void *item)
     const struct control_member *member = item;
     object_id(out, "id", &member->node, sizeof member->node);
     object_text(out, "name", member->name);
-    object_enum(out, "state", OBJECT_WORDS(MEMBER_STATES), member->state);
+    object_enum(out, "state", OBJECT_WORDS(reply_json_member_states), member->state);
     object_text_or_null(out, "address", member->address);
     object_labels(out, "labels", &member->labels);
     object_resources(out, "capacity", &member->capacity);
@@ -282,7 +282,7 @@ static void describe_meter(struct object out, const void *item)
 {
     const struct control_meter *meter = item;
     object_text(out, "node", meter->node);
-    object_enum(out, "state", OBJECT_WORDS(MEMBER_STATES), meter->state);
+    object_enum(out, "state", OBJECT_WORDS(reply_json_member_states), meter->state);
     object_text(out, "version", meter->version);
     object_bool(out, "answered", meter->answered);
     object_count(out, "up_ms", meter->up_ms);

@@ -9,6 +9,8 @@
 #include "node/io/json/document.h"
 #include "proto/control.h"
 
+extern const char *const reply_json_member_states[CONTROL_UNHEARD + 1]; // by enum control_state
+
 const char *reply_json_name(enum control_reply_kind kind); // "run", "member", ..., "end"
 json_t *reply_json_schema(enum control_reply_kind kind);
 
