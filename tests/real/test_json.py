@@ -159,6 +159,7 @@ class OneSchema(story.Story):
         self.assertEqual({run["outcome"] for run in runs}, {"ok", "failed", "skipped", None})
         self.assertEqual({run["queue"]["state"] for run in runs if run["queue"]}, {"running", "waiting"})
         self.assertEqual([task["shard"] for task in tasks], [0, 1, 2])
+        self.assertEqual([task["shard"] for task in self.http.parts("/v1/logs", "run", job="shards")], [0, 1, 2])  # without a parent
         logs = self.compare(lambda: [json.loads(line) for line in self.node.run("logs", "good", "--json", status=None).stdout.splitlines()],
                             "/v1/logs", "log", job="good")
         self.assert_published("log", *logs)

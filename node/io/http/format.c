@@ -10,7 +10,7 @@ enum { NESTED_COUNT_MAX = 10000 }; // bounds memory: further children become top
 struct pending {
     json_t *object; // owned
     enum control_reply_kind kind;
-    size_t nested_count;
+    int free_count; // how many more children it accepts
 };
 
 static void free_pending(void *state)
@@ -35,13 +35,14 @@ static void add_json(struct format_body *body, const struct control_reply *reply
     if (!pending) {
         pending = body->state = base_alloc(1, sizeof *pending);
         buffer_add_text(&body->text, "{\"replies\":[\n");
-    } else if (pending->nested_count++ < NESTED_COUNT_MAX &&
+    } else if (pending->free_count-- > 0 &&
                reply_json_nest(pending->object, pending->kind, reply, body->only)) {
         return;
     } else {
         flush_pending(body, ",");
     }
-    *pending = (struct pending){reply_json(reply, body->only), reply->kind, 0};
+    bool is_task = reply->kind == CONTROL_REPLY_RUN && reply->is.run.is_part; // sent without its parent
+    *pending = (struct pending){reply_json(reply, body->only), reply->kind, is_task ? 0 : NESTED_COUNT_MAX};
 }
 
 // Also reports the errors of the other formats, with a reply_count of 0; their state is not touched.
