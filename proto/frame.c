@@ -77,6 +77,23 @@ static void record(struct wire *wire, struct frame *frame)
     WIRE_BYTES(wire, frame->record.b);
 }
 
+static void cause(struct wire *wire, struct frame *frame)
+{
+    WIRE_BYTES(wire, frame->cause.b);
+}
+
+static void preflight(struct wire *wire, struct frame *frame)
+{
+    WIRE_BYTES(wire, frame->preflight.definition.b);
+    WIRE_BYTES(wire, frame->preflight.requester.b);
+    WIRE_NUMBER(wire, frame->preflight.number, 8);
+}
+
+static void accepts_starts(struct wire *wire, struct frame *frame)
+{
+    wire_bool(wire, &frame->accepts_starts);
+}
+
 static void ok(struct wire *wire, struct frame *frame)
 {
     wire_bool(wire, &frame->ok);
@@ -126,9 +143,10 @@ static void action(struct wire *wire, struct frame *frame)
     wire_check(wire, frame->action >= FRAME_TERM && frame->action <= FRAME_CONTINUE);
 }
 
+// The union of `zone`, `build` and `file_change`.
 static void name(struct wire *wire, struct frame *frame)
 {
-    text(wire, frame->name, sizeof frame->name);
+    text(wire, frame->zone, sizeof frame->zone);
 }
 
 static void host(struct wire *wire, struct frame *frame)
@@ -188,15 +206,15 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_RUNNING] = {run, start, process, taken},
     [FRAME_TAKEN] = {run, taken},
     [FRAME_RECORD] = {data},
-    [FRAME_SHOW] = {record, item, data},
+    [FRAME_SHOW] = {cause, item, data},
     [FRAME_START] = {start, offset},
     [FRAME_SIGNAL] = {run, action},
     [FRAME_ENDED_ACK] = {data},
     [FRAME_KEPT] = {run, taken},
     [FRAME_ZONE_WANT] = {name},
     [FRAME_RESUME] = {boottime},
-    [FRAME_HEARTBEAT] = {ok},
-    [FRAME_LOOK] = {start, reason},
+    [FRAME_HEARTBEAT] = {accepts_starts},
+    [FRAME_LOOK] = {preflight, reason},
 };
 
 static void pass(struct wire *wire, struct frame *frame)

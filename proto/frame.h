@@ -11,8 +11,8 @@
 // lost with an earlier runner.
 // What a run says stays in its pipes until it is on disk: the network process looks without taking out, says
 // KEPT, and looks again after TAKEN only, so both count alike and a new network process finds the rest.
-// After a gap of its own the runner's HEARTBEAT says ok = false and every START is DENIED by rule 0
-// until a RESUME that was sent after the gap.
+// After a gap of its own the runner's HEARTBEAT says accepts_starts = false and every START is DENIED by rule
+// 0 until a RESUME that was sent after the gap.
 #ifndef PROTO_FRAME_H
 #define PROTO_FRAME_H
 
@@ -48,11 +48,10 @@ enum frame_kind {
     FRAME_KEPT,      // output up to here is on disk: take it out of the pipes
     FRAME_ZONE_WANT,
     FRAME_RESUME, // I have taken my jobs anew after a gap: accept starts again
-    // both ways, each second; the runner's also at once when `ok` changes
+    // both ways, each second; the runner's also at once when accepts_starts changes
     FRAME_HEARTBEAT,
-    // both ways: what would keep the definition in `start` from starting here? The answer has the same
-    // `start`,
-    // whose member and generation say who asked, and a reason; "": nothing would
+    // both ways: a preflight check. The reply repeats `preflight`; its `reason` is empty if the job could
+    // start
     FRAME_LOOK,
     FRAME_KIND_COUNT,
 };
@@ -109,6 +108,13 @@ struct frame_start {
     int64_t clock_offset_ms; // the true time minus what it shows; 0: it is right
 };
 
+// A preflight check that another node requested. The runner returns it unchanged with the result.
+struct frame_preflight {
+    struct hash definition; // record id
+    struct node_id requester;
+    uint64_t number; // of the requester's query
+};
+
 enum frame_signal {
     FRAME_TERM = 1, // TERM, and KILL after the definition's grace
     FRAME_KILL,
@@ -125,35 +131,43 @@ enum {
 
 struct frame {
     enum frame_kind kind;
-    struct run_id run;              // STARTED DENIED ENDED RUNNING TAKEN SIGNAL KEPT; DENIED: zero where none
-                                    // could be computed
-    struct frame_start start;       // START; echoed in STARTED DENIED ENDED RUNNING
-    struct hash record;             // FLOOR NEED; SHOW: the cause it belongs to
-    uint8_t place;                  // SHOW: which of several ends, as the trigger names their jobs
-    uint16_t index;                 // SHOW: of the item in the record
-    bool ok;                        // FLOOR: accepted; HEARTBEAT of the runner: starts are accepted
-    uint8_t rule;                   // DENIED: number of the check (RECORDS: 1-8), 0 stale or shutting down
-    char reason[FRAME_REASON_ROOM]; // FLOOR DENIED ENDED WATCH LOOK; "" none
-    int32_t pid;                    // STARTED RUNNING
-    int64_t started_ms;             // wall; STARTED RUNNING ENDED
-    uint64_t taken[2];              // RUNNING TAKEN KEPT: bytes out of stdout and stderr since the start
-    int64_t ended_ms;               // ENDED
-    enum ledger_status status;      // ENDED: ok failed timeout cancelled lost
-    int32_t exit_code;              // ENDED: -1 none
-    int32_t signal;                 // ENDED: what ended it; 0 none
+    struct run_id run;        // STARTED DENIED ENDED RUNNING TAKEN SIGNAL KEPT; DENIED: zero where none
+                              // could be computed
+    struct frame_start start; // START; echoed in STARTED DENIED ENDED RUNNING
+    struct frame_preflight preflight; // LOOK
+    struct hash record;               // FLOOR NEED: record id
+    struct hash cause;                // SHOW: the cause that the upstream result belongs to
+    uint8_t place;                    // SHOW: which of several ends, as the trigger names their jobs
+    uint16_t index;                   // SHOW: of the item in the record
+    bool ok;                          // FLOOR: the record was accepted
+    bool accepts_starts;              // HEARTBEAT of the runner
+    uint8_t rule;                     // DENIED: number of the check (RECORDS: 1-8), 0 stale or shutting down
+    char reason[FRAME_REASON_ROOM];   // FLOOR DENIED ENDED WATCH LOOK; "" none
+    int32_t pid;                      // STARTED RUNNING
+    int64_t started_ms;               // wall; STARTED RUNNING ENDED
+    uint64_t taken[2];                // RUNNING TAKEN KEPT: bytes out of stdout and stderr since the start
+    int64_t ended_ms;                 // ENDED
+    enum ledger_status status;        // ENDED: ok failed timeout cancelled lost
+    int32_t exit_code;                // ENDED: -1 none
+    int32_t signal;                   // ENDED: what ended it; 0 none
     uint64_t user_ms, system_ms, memory_bytes; // ENDED
     uint64_t written_bytes, frozen_ms;         // ENDED
     enum frame_signal action;                  // SIGNAL
-    char name[FRAME_NAME_ROOM];                // ZONE ZONE_WANT: zone; HELLO: build
-    uint8_t boot[16];                          // HELLO
-    uint64_t boottime_ns;                      // RESUME: clock_boottime_ns() when sent
+    union {                                    // one text; the kind selects the member
+        char zone[FRAME_NAME_ROOM];            // ZONE ZONE_WANT: name of the time zone
+        char build[FRAME_NAME_ROOM];           // HELLO: version of the runner
+        char file_change[FRAME_NAME_ROOM];     // HAPPENED: description of the change, for the event log
+    };
+    uint8_t boot[16];     // HELLO
+    uint64_t boottime_ns; // RESUME: clock_boottime_ns() when sent
     enum member_confined
         confined; // HELLO: the most the network process can claim (partly: it shares the runner's uid)
     bool is_root; // HELLO: the runner can switch users
     uint16_t
         slots; // HELLO: how many runs may go on at once; 0: its disk does not keep what it must note first
-    struct bytes data; // RECORD SHOW: envelope; ZONE: the file, empty when there is none; ENDED_ACK: the ids
-                       // of the runs, one behind the other. A view into the frame
+    // The payload, a view into the frame. RECORD SHOW: an envelope; ZONE: the zone file, empty if there is
+    // none; ENDED_ACK: run ids (see frame_acknowledged).
+    struct bytes data;
 };
 
 int frame_decode(struct bytes input, struct frame *ret_frame) WARN_UNUSED;

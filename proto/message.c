@@ -4,6 +4,16 @@
 
 #include "proto/wire.h"
 
+bool message_is_known(uint8_t type)
+{
+    return type >= MESSAGE_RECORDS && type < MESSAGE_TYPE_COUNT;
+}
+
+bool message_is_query(uint8_t type)
+{
+    return type >= MESSAGE_QUERY_RUNS && type <= MESSAGE_QUERY_METRICS;
+}
+
 // ---- what messages are made of, each for both directions ----
 
 static void blob(struct wire *wire, struct bytes *member)
@@ -117,7 +127,7 @@ int message_list_decode(struct bytes body, struct arena *arena, struct message_l
     struct message_list read = {0};
     const struct list list = LIST(read.items, read.count, 4, MESSAGE_LIST_MAX, blob_item);
     pass_list(&wire, arena, &list);
-    if (!wire_is_done(&wire))
+    if (!wire_is_valid(&wire))
         return MESSAGE_MALFORMED;
     *ret = read;
     return 0;
@@ -131,11 +141,46 @@ size_t message_list_encode(const struct bytes *items, size_t count, struct buffe
 
 int message_ids_decode(struct bytes body, const struct hash **ret_ids, size_t *ret_count)
 {
-    if (body.size % HASH_SIZE || body.size / HASH_SIZE > MESSAGE_LIST_MAX)
+    struct reader reader = {.rest = body};
+    const size_t count = reader_u16(&reader);
+    const struct bytes ids = reader_bytes(&reader, count * HASH_SIZE);
+    if (reader.failed || count > MESSAGE_LIST_MAX)
         return MESSAGE_MALFORMED;
-    *ret_ids = (const struct hash *)body.data;
-    *ret_count = body.size / HASH_SIZE;
+    *ret_ids = (const struct hash *)ids.data;
+    *ret_count = count;
     return 0;
+}
+
+void message_ids_encode(const struct hash *ids, size_t count, struct buffer *out)
+{
+    buffer_add_u16(out, (uint16_t)count);
+    buffer_add(out, ids, count * HASH_SIZE);
+}
+
+int message_unsupported_decode(struct bytes body, struct message_unsupported *ret)
+{
+    struct reader reader = {.rest = body};
+    ret->type = reader_u8(&reader);
+    ret->number = reader_u64(&reader);
+    return reader.failed ? MESSAGE_MALFORMED : 0;
+}
+
+void message_unsupported_encode(uint8_t type, struct bytes rejected_body, struct buffer *out)
+{
+    buffer_add_u8(out, type);
+    buffer_add_u64(out, bytes_load(rejected_body.data, MIN_OF(rejected_body.size, sizeof(uint64_t))));
+}
+
+int message_watch_decode(struct bytes body, uint32_t *ret_lease_ms)
+{
+    struct reader reader = {.rest = body};
+    *ret_lease_ms = reader_u32(&reader);
+    return reader.failed ? MESSAGE_MALFORMED : 0;
+}
+
+void message_watch_encode(uint32_t lease_ms, struct buffer *out)
+{
+    buffer_add_u32(out, lease_ms);
 }
 
 int message_offer_decode(struct bytes body, struct message_offer *ret)
@@ -152,7 +197,7 @@ int message_offer_decode(struct bytes body, struct message_offer *ret)
 void message_offer_encode(const struct message_offer *offer, struct buffer *out)
 {
     buffer_add_u64(out, offer->number);
-    buffer_add(out, offer->ids, offer->count * HASH_SIZE);
+    message_ids_encode(offer->ids, offer->count, out);
 }
 
 int message_tell_decode(struct bytes body, struct message_tell *ret)
@@ -225,7 +270,7 @@ int message_compare_decode(struct bytes body, struct arena *arena, struct messag
     struct wire wire = wire_reading(body);
     *ret = (struct message_compare){0};
     compare(&wire, arena, ret);
-    return wire_is_done(&wire) ? 0 : MESSAGE_MALFORMED;
+    return wire_is_valid(&wire) ? 0 : MESSAGE_MALFORMED;
 }
 
 void message_compare_encode(const struct message_compare *in, struct buffer *out)
@@ -234,13 +279,10 @@ void message_compare_encode(const struct message_compare *in, struct buffer *out
     compare(&wire, NULL, &(struct message_compare){in->number, in->moment_ms, in->jobs, in->count});
 }
 
-enum { COMPARED_JOB_SIZE = 2 + 8 + MESSAGE_WINDOW_COUNT * MESSAGE_DIGEST_SIZE };
-
 static void compared(struct wire *wire, struct message_compared *compared)
 {
     WIRE_NUMBER(wire, compared->number, 8);
-    if (!wire->out)
-        compared->count = wire->reader.rest.size / COMPARED_JOB_SIZE;
+    WIRE_NUMBER(wire, compared->count, 2);
     wire_check(wire, compared->count <= LIMIT_COMPARED_JOB_COUNT_MAX);
     for (size_t i = 0; !wire->failed && i < compared->count; i++) {
         struct message_compared_job *job = &compared->differing[i];
@@ -254,7 +296,7 @@ int message_compared_decode(struct bytes body, struct message_compared *ret)
 {
     struct wire wire = wire_reading(body);
     compared(&wire, ret);
-    return wire_is_done(&wire) ? 0 : MESSAGE_MALFORMED;
+    return wire_is_valid(&wire) ? 0 : MESSAGE_MALFORMED;
 }
 
 void message_compared_encode(const struct message_compared *in, struct buffer *out)
@@ -279,7 +321,7 @@ int message_detour_decode(struct bytes body, struct message_detour *ret)
 {
     struct wire wire = wire_reading(body);
     detour(&wire, ret);
-    return wire_is_done(&wire) ? 0 : MESSAGE_MALFORMED;
+    return wire_is_valid(&wire) ? 0 : MESSAGE_MALFORMED;
 }
 
 void message_detour_encode(const struct message_detour *in, struct buffer *out)
@@ -318,7 +360,7 @@ int message_take_decode(struct bytes body, struct arena *arena, struct message_t
     struct message_take take = {0};
     const struct list list = LIST(take.jobs, take.count, TAKE_JOB_SIZE_MIN, MESSAGE_LIST_MAX, take_job);
     pass_list(&wire, arena, &list);
-    if (!wire_is_done(&wire) || !take.count)
+    if (!wire_is_valid(&wire) || !take.count)
         return MESSAGE_MALFORMED;
     *ret = take;
     return 0;
@@ -368,7 +410,7 @@ int message_taken_decode(struct bytes body, struct arena *arena, struct message_
     struct message_taken taken = {0};
     const struct list list = LIST(taken.jobs, taken.count, TAKEN_JOB_SIZE_MIN, MESSAGE_LIST_MAX, taken_job);
     pass_list(&wire, arena, &list);
-    if (!wire_is_done(&wire) || !taken.count)
+    if (!wire_is_valid(&wire) || !taken.count)
         return MESSAGE_MALFORMED;
     *ret = taken;
     return 0;
@@ -380,43 +422,91 @@ size_t message_taken_encode(const struct message_taken_job *jobs, size_t count, 
     return write_list(out, &list);
 }
 
-// ---- questions about history ----
+// ---- how jobs fare ----
 
-static void ask(struct wire *wire, struct message_ask *ask)
+static void health(struct wire *wire, struct arena *arena, void *item)
 {
-    WIRE_NUMBER(wire, ask->number, 8);
-    WIRE_NUMBER(wire, ask->kind, 1);
-    text(wire, ask->job, sizeof ask->job);
-    text(wire, ask->run_prefix, sizeof ask->run_prefix);
-    WIRE_BYTES(wire, ask->run.b);
-    WIRE_BYTES(wire, ask->cause.b);
-    WIRE_NUMBER(wire, ask->from, 4);
-    WIRE_NUMBER(wire, ask->since_ms, 8);
-    WIRE_NUMBER(wire, ask->until_ms, 8);
-    WIRE_NUMBER(wire, ask->limit, 4);
-    wire_bool(wire, &ask->failed);
+    struct message_health *health = item;
+    (void)arena;
+    job_name(wire, health->job);
+    WIRE_NUMBER(wire, health->life, 8);
+    WIRE_NUMBER(wire, health->bad_ms, 8);
+    WIRE_NUMBER(wire, health->good_ms, 8);
+    WIRE_NUMBER(wire, health->status, 1);
+    wire_check(wire, health->bad_ms >= 0 && health->bad_ms <= LIMIT_WALL_MS_MAX);
+    wire_check(wire, health->good_ms >= 0 && health->good_ms <= LIMIT_WALL_MS_MAX);
+    wire_check(wire, health->status < LEDGER_OK && !health->status == !health->bad_ms);
 }
 
-int message_ask_decode(struct bytes body, struct message_ask *ret)
+#define HEALTH_LIST(list) LIST((list).items, (list).count, 4 + 3 * 8 + 1, MESSAGE_LIST_MAX, health)
+
+int message_healths_decode(struct bytes body, struct arena *arena, struct message_healths *ret)
 {
     struct wire wire = wire_reading(body);
-    struct message_ask read = {0};
-    ask(&wire, &read);
-    if (!wire_is_done(&wire))
+    struct message_healths read = {0};
+    pass_list(&wire, arena, &(struct list)HEALTH_LIST(read));
+    if (!wire_is_valid(&wire))
         return MESSAGE_MALFORMED;
     *ret = read;
     return 0;
 }
 
-void message_ask_encode(const struct message_ask *in, struct buffer *out)
+size_t message_healths_encode(const struct message_health *items, size_t count, struct buffer *out)
+{
+    return write_list(out, &(struct list)LIST(items, count, 0, 0, health));
+}
+
+// ---- queries and their replies ----
+
+static void history_query(struct wire *wire, struct message_query *query)
+{
+    text(wire, query->run_prefix, sizeof query->run_prefix);
+    WIRE_BYTES(wire, query->run.b);
+    WIRE_BYTES(wire, query->cause.b);
+    WIRE_NUMBER(wire, query->first_segment, 4);
+    WIRE_NUMBER(wire, query->since_ms, 8);
+    WIRE_NUMBER(wire, query->until_ms, 8);
+    WIRE_NUMBER(wire, query->limit, 4);
+    wire_bool(wire, &query->failed);
+}
+
+static void any_query(struct wire *wire, struct message_query *query)
+{
+    assert(message_is_query(query->type));
+    WIRE_NUMBER(wire, query->number, 8);
+    if (query->type == MESSAGE_QUERY_METRICS) {
+        wire_bool(wire, &query->wants_jobs);
+        text(wire, query->after_job, sizeof query->after_job);
+        return;
+    }
+    text(wire, query->job, sizeof query->job);
+    if (query->type == MESSAGE_QUERY_STATUS)
+        wire_bool(wire, &query->failed);
+    else if (query->type == MESSAGE_QUERY_QUEUE)
+        WIRE_NUMBER(wire, query->limit, 4);
+    else if (query->type == MESSAGE_QUERY_PREFLIGHT)
+        WIRE_BYTES(wire, query->definition.b);
+    else
+        history_query(wire, query);
+}
+
+int message_query_decode(enum message_type type, struct bytes body, struct message_query *ret)
+{
+    struct wire wire = wire_reading(body);
+    *ret = (struct message_query){.type = type};
+    any_query(&wire, ret);
+    return wire_is_valid(&wire) ? 0 : MESSAGE_MALFORMED;
+}
+
+void message_query_encode(const struct message_query *in, struct buffer *out)
 {
     struct wire wire = wire_writing(out);
-    ask(&wire, (struct message_ask *)(uintptr_t)in); // writing only reads
+    any_query(&wire, (struct message_query *)(uintptr_t)in); // writing only reads
 }
 
 static void sentence(struct wire *wire, struct arena *arena, const char **member)
 {
-    struct bytes text = wire->out ? bytes_of_text(*member) : (struct bytes){0};
+    struct bytes text = wire->out && *member ? bytes_of_text(*member) : (struct bytes){0};
     blob(wire, &text);
     wire_check(wire, !wire->reader.failed && name_is_text(text, LIMIT_TEXT_SIZE_MAX));
     if (!wire->out && !wire->failed)
@@ -471,11 +561,16 @@ static void told(struct wire *wire, struct arena *arena, struct message_told *to
          .is_counted = true},
         LIST(told->latest, told->latest_count, 4 + 8 + 1 + 4, MESSAGE_LIST_MAX, latest),
         LIST(told->away, told->away_count, NODE_ID_SIZE, MESSAGE_AWAY_MAX, node),
+        LIST(told->queue.items, told->queue.count, 4, MESSAGE_LIST_MAX, blob_item),
+        HEALTH_LIST(told->metrics.jobs),
     };
     WIRE_NUMBER(wire, told->number, 8);
     wire_bool(wire, &told->done);
     for (size_t i = 0; !wire->failed && i < COUNT_OF(lists); i++)
         pass_list(wire, arena, &lists[i]);
+    text(wire, told->metrics.last_job, sizeof told->metrics.last_job);
+    blob(wire, &told->metrics.meter);
+    sentence(wire, arena, &told->preflight_problem);
 }
 
 int message_told_decode(struct bytes body, struct arena *arena, struct message_told *ret)
@@ -484,7 +579,7 @@ int message_told_decode(struct bytes body, struct arena *arena, struct message_t
     struct message_told read = {0};
     arena_allow(arena, body.size);
     told(&wire, arena, &read);
-    if (!wire_is_done(&wire))
+    if (!wire_is_valid(&wire))
         return MESSAGE_MALFORMED;
     *ret = read;
     return 0;
@@ -494,37 +589,4 @@ void message_told_encode(const struct message_told *in, struct buffer *out)
 {
     struct wire wire = wire_writing(out);
     told(&wire, NULL, (struct message_told *)(uintptr_t)in); // writing only reads
-}
-
-// ---- how jobs fare ----
-
-static void health(struct wire *wire, struct arena *arena, void *item)
-{
-    struct message_health *health = item;
-    (void)arena;
-    job_name(wire, health->job);
-    WIRE_NUMBER(wire, health->life, 8);
-    WIRE_NUMBER(wire, health->bad_ms, 8);
-    WIRE_NUMBER(wire, health->good_ms, 8);
-    WIRE_NUMBER(wire, health->status, 1);
-    wire_check(wire, health->bad_ms >= 0 && health->bad_ms <= LIMIT_WALL_MS_MAX);
-    wire_check(wire, health->good_ms >= 0 && health->good_ms <= LIMIT_WALL_MS_MAX);
-    wire_check(wire, health->status < LEDGER_OK && !health->status == !health->bad_ms);
-}
-
-int message_healths_decode(struct bytes body, struct arena *arena, struct message_healths *ret)
-{
-    struct wire wire = wire_reading(body);
-    struct message_healths read = {0};
-    pass_list(&wire, arena,
-              &(struct list)LIST(read.items, read.count, 4 + 3 * 8 + 1, MESSAGE_LIST_MAX, health));
-    if (!wire_is_done(&wire))
-        return MESSAGE_MALFORMED;
-    *ret = read;
-    return 0;
-}
-
-size_t message_healths_encode(const struct message_health *items, size_t count, struct buffer *out)
-{
-    return write_list(out, &(struct list)LIST(items, count, 0, 0, health));
 }

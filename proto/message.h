@@ -1,9 +1,15 @@
-// message.h - what two nodes say to each other over an encrypted stream.
+// message.h - the messages that two nodes exchange over a link.
 //
-// The type travels as the stream frame's type byte (proto/stream.h), the body in the layouts below:
-// little endian, texts and blobs with their length in front, lists with their count. Every count and
-// size is bounded by the frame (LIMIT_STREAM_FRAME_SIZE_MAX) before anything is taken. Views point
-// into the body. Decoders return 0 or MESSAGE_MALFORMED.
+// The type is the type byte of the stream frame (proto/stream.h). Bodies are little endian; texts and blobs
+// are prefixed with their length, lists with their count. Every count and size is checked against the body
+// (at most LIMIT_STREAM_FRAME_SIZE_MAX) before memory is allocated. Views point into the body. Decoders
+// return 0 or MESSAGE_MALFORMED; a malformed message closes the link.
+//
+// The protocol can be extended in two ways:
+//  - A new field is appended to the body. Decoders ignore trailing bytes. (PROBE, RECONCILE, DETOUR, TWIN,
+//    MEMBERS and TELL end with a payload of another format, which is extended by that format's rules.)
+//  - A new request gets a new type. A node that does not know the type replies with MESSAGE_UNSUPPORTED and
+//    keeps the link open.
 #ifndef PROTO_MESSAGE_H
 #define PROTO_MESSAGE_H
 
@@ -24,21 +30,38 @@ enum message_type {
     MESSAGE_LACK,        // those of them that are not here; none: all are
     MESSAGE_TAKE,        // I take these jobs under these epochs
     MESSAGE_TAKEN,       // what I know of some of them; or: a higher epoch is known
-    MESSAGE_ASK,         // a question of a person, about history
-    MESSAGE_TOLD,        // rows for it
+    MESSAGE_UNSUPPORTED, // reply to a message of an unknown type; never answered itself
+    MESSAGE_TOLD,        // reply to any MESSAGE_QUERY_*
     MESSAGE_PROBE,       // a packet of membership that did not get through as a datagram
     MESSAGE_PROVISIONAL, // ledger envelopes that one record will replace soon: remember them
     MESSAGE_COMPARE,     // digests of what the ledger here says of jobs you keep
     MESSAGE_COMPARED,    // those that are others here
     MESSAGE_DETOUR,      // bytes of a link between two others, or of one to you by way of another
     MESSAGE_TWIN,        // between two processes with one key: u8 1 question, 0 answer | own alive envelope
-    MESSAGE_MEMBERS, // who is there, each: u16 size | u16 ms since it was heard, or 0xffff | alive envelope
-    MESSAGE_TELL,    // between the owner of a job and the executor of one attempt at it
-    MESSAGE_PERMITS = 22, // all that I hold and want of a group (proto/permit_list.h)
-    MESSAGE_PERMITTED,    // what the owner of the group says to that
-    MESSAGE_HEALTH,       // how jobs fare that I see to, for the channels that you own
+    MESSAGE_MEMBERS,   // who is there, each: u16 size | u16 ms since it was heard, or 0xffff | alive envelope
+    MESSAGE_TELL,      // between the owner of a job and the executor of one attempt at it
+    MESSAGE_PERMITS,   // all that I hold and want of a group (proto/permit_list.h)
+    MESSAGE_PERMITTED, // what the owner of the group says to that
+    MESSAGE_HEALTH,    // how jobs fare that I see to, for the channels that you own
     MESSAGE_HEALTH_WANT,  // the same layout, of which the names count: tell me that of these
+    MESSAGE_WATCH,        // starts, renews or ends a subscription to the receiver's runs
+    MESSAGE_WATCH_EVENTS, // list of encoded control replies (proto/control.h) for a subscriber
+    // Queries (struct message_query). The first six read the database: see enum effect_query_kind.
+    MESSAGE_QUERY_RUNS,
+    MESSAGE_QUERY_RUN,
+    MESSAGE_QUERY_DUE,
+    MESSAGE_QUERY_OUTPUT,
+    MESSAGE_QUERY_EVENT_LOG,
+    MESSAGE_QUERY_CAUSE,
+    MESSAGE_QUERY_STATUS,    // last outcome of the jobs that the receiver owns
+    MESSAGE_QUERY_QUEUE,     // running and waiting runs on the receiver
+    MESSAGE_QUERY_PREFLIGHT, // what would prevent a definition from starting on the receiver
+    MESSAGE_QUERY_METRICS,   // one page of metrics
+    MESSAGE_TYPE_COUNT,
 };
+
+bool message_is_known(uint8_t type);
+bool message_is_query(uint8_t type);
 
 enum {
     MESSAGE_MALFORMED = 1,
@@ -52,11 +75,26 @@ struct message_list { // ids or envelopes
     size_t count;
 };
 
-// RECORDS KEEP PROVISIONAL: envelopes. WANT KEPT: ids of HASH_SIZE bytes each.
+// The body of RECORDS, KEEP, PROVISIONAL and WATCH_EVENTS.
 int message_list_decode(struct bytes body, struct arena *arena, struct message_list *ret) WARN_UNUSED;
 // Writes as many as one message takes, at least one; returns how many.
 size_t message_list_encode(const struct bytes *items, size_t count, struct buffer *out);
+// The body of WANT and KEPT: at most MESSAGE_LIST_MAX record ids. *ret_ids is a view into the body.
 int message_ids_decode(struct bytes body, const struct hash **ret_ids, size_t *ret_count) WARN_UNUSED;
+void message_ids_encode(const struct hash *ids, size_t count, struct buffer *out);
+
+// The body of MESSAGE_UNSUPPORTED is the rejected message's type and the first 8 bytes of its body, padded
+// with zeroes. In a query those bytes are its number, so the requester can stop waiting for the reply.
+struct message_unsupported {
+    uint8_t type;
+    uint64_t number;
+};
+int message_unsupported_decode(struct bytes body, struct message_unsupported *ret) WARN_UNUSED;
+void message_unsupported_encode(uint8_t type, struct bytes rejected_body, struct buffer *out);
+
+// The body of MESSAGE_WATCH: how long the subscription lasts. 0 ends it.
+int message_watch_decode(struct bytes body, uint32_t *ret_lease_ms) WARN_UNUSED;
+void message_watch_encode(uint32_t lease_ms, struct buffer *out);
 
 enum {
     MESSAGE_DIGEST_SIZE = 8, // sets that are made to look alike do so until windows have moved on
@@ -187,38 +225,26 @@ struct message_tell {
 int message_tell_decode(struct bytes body, struct message_tell *ret) WARN_UNUSED;
 void message_tell_encode(const struct message_tell *tell, struct buffer *out);
 
-enum {
-    MESSAGE_ASK_QUEUE = 0xfe, // what runs and waits there; told in one message
-    // How the jobs that the asked node sees to went last. With a `cause`, instead: what would keep the
-    // definition with that id from starting there, told as the job's trouble. Older builds do not mind the
-    // cause.
-    MESSAGE_ASK_LATEST = 0xff,
-};
-
-// MESSAGE_ASK_LATEST with this number asks for something else: to be told, under the same number, of runs as
-// they start and end (replies of proto/control.h), for `limit` milliseconds. Older builds say that they know
-// nothing of the job, whose name is none.
-#define MESSAGE_WATCH_NUMBER UINT64_MAX
-#define MESSAGE_WATCH_JOB    "-"
-
-// With one of these as its `from`, MESSAGE_ASK_QUEUE asks for a page of metrics instead: of the jobs after
-// `job`, or of none. Older builds tell their queue; for a kind they do not know they would drop the link.
-enum { MESSAGE_FROM_METRICS = 60, MESSAGE_FROM_METER };
-
-struct message_ask {
-    uint64_t number; // the asker's
-    uint8_t kind;    // enum effect_query_kind, or MESSAGE_ASK_...
-    char job[NAME_JOB_ROOM];
+// Each type of query carries only the fields that name it; "history" stands for the six database queries.
+struct message_query {
+    enum message_type type;  // MESSAGE_QUERY_*; sent as the frame's type, not in the body
+    uint64_t number;         // chosen by the requester and repeated in each reply
+    char job[NAME_JOB_ROOM]; // all but METRICS; "": any job
+    uint32_t limit;          // history, QUEUE: maximum number of rows
+    bool failed;             // history, STATUS: failures only
+    // History; the meanings are those of struct effect_query.
     char run_prefix[2 * RUN_ID_SIZE + 1];
     struct run_id run;
     struct hash cause;
-    uint32_t from;
+    uint32_t first_segment;
     int64_t since_ms, until_ms;
-    uint32_t limit;
-    bool failed;
+    struct hash definition;        // PREFLIGHT: record id of the definition to check
+    bool wants_jobs;               // METRICS: false requests the node's own metrics only
+    char after_job[NAME_JOB_ROOM]; // METRICS: the page starts after this job; "": first page
 };
-int message_ask_decode(struct bytes body, struct message_ask *ret) WARN_UNUSED;
-void message_ask_encode(const struct message_ask *ask, struct buffer *out);
+// `type` must be a query type.
+int message_query_decode(enum message_type type, struct bytes body, struct message_query *ret) WARN_UNUSED;
+void message_query_encode(const struct message_query *query, struct buffer *out);
 
 struct message_story {
     char job[NAME_JOB_ROOM];
@@ -249,10 +275,18 @@ int message_healths_decode(struct bytes body, struct arena *arena, struct messag
 // Writes as many as one message takes, at least one; returns how many.
 size_t message_healths_encode(const struct message_health *items, size_t count, struct buffer *out);
 
+// One page of a node's metrics. A page with neither `meter` nor `last_job` means "not ready, retry later".
+struct message_metrics {
+    struct message_healths jobs;
+    char last_job[NAME_JOB_ROOM]; // the next page starts after this job
+    struct bytes meter;           // on the last page only: an encoded CONTROL_REPLY_METER (proto/control.h)
+};
+
+// A reply to a query. The sections that do not belong to the query's type are empty.
 struct message_told {
     uint64_t number;
     bool done;                     // no more rows for this question
-    struct message_list envelopes; // ledger records; of a queue: replies (proto/control.h)
+    struct message_list envelopes; // signed ledger records
     struct message_story *stories; // in the arena
     size_t story_count;
     const struct run_id *live; // runs that live on the teller now (with done)
@@ -262,6 +296,9 @@ struct message_told {
     size_t latest_count;
     const struct node_id *away; // may know more and do not answer the teller (with done)
     size_t away_count;
+    struct message_list queue;      // QUEUE: encoded control replies, the node first and then its entries
+    const char *preflight_problem;  // PREFLIGHT: in the arena; "" (or NULL when encoding): none
+    struct message_metrics metrics; // METRICS
 };
 int message_told_decode(struct bytes body, struct arena *arena, struct message_told *ret) WARN_UNUSED;
 void message_told_encode(const struct message_told *told, struct buffer *out);

@@ -90,11 +90,12 @@ enum meter_class meter_class_of(uint8_t message_type)
     case MESSAGE_PERMITS:
     case MESSAGE_PERMITTED:
         return METER_OWNERSHIP;
-    case MESSAGE_ASK:
     case MESSAGE_TOLD:
+    case MESSAGE_WATCH:
+    case MESSAGE_WATCH_EVENTS:
         return METER_QUESTIONS;
     default:
-        return METER_OTHER;
+        return message_is_query(message_type) ? METER_QUESTIONS : METER_OTHER;
     }
 }
 

@@ -65,7 +65,7 @@ int permit_list_decode(struct bytes body, struct permit_list *ret)
     struct wire wire = wire_reading(body);
     struct permit_list list = {0};
     layout(&wire, &list);
-    if (!wire_is_done(&wire)) {
+    if (!wire_is_valid(&wire)) {
         permit_list_deinit(&list);
         return PERMIT_LIST_MALFORMED;
     }

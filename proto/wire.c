@@ -15,6 +15,11 @@ bool wire_is_done(const struct wire *wire)
     return !wire->failed && reader_is_done(&wire->reader);
 }
 
+bool wire_is_valid(const struct wire *wire)
+{
+    return !wire->failed && !wire->reader.failed;
+}
+
 void wire_check(struct wire *wire, bool holds)
 {
     wire->failed |= !wire->out && !holds;

@@ -18,7 +18,8 @@ struct wire {
 
 struct wire wire_reading(struct bytes input);
 struct wire wire_writing(struct buffer *out);
-bool wire_is_done(const struct wire *wire); // of what is read: all of it, nothing missing, nothing refused
+bool wire_is_done(const struct wire *wire);  // of what is read: all of it, nothing missing, nothing refused
+bool wire_is_valid(const struct wire *wire); // like wire_is_done, but unread trailing bytes are allowed
 
 void wire_check(struct wire *wire, bool holds); // of what is read
 // An unsigned or signed integer or an enumeration, which takes `size` bytes on the wire.

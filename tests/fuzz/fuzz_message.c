@@ -6,6 +6,25 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+// Decoders ignore trailing bytes, so encoding again yields a prefix of the input.
+static bool is_prefix(const struct buffer *encoded, struct bytes input)
+{
+    return encoded->size <= input.size && memcmp(encoded->data, input.data, encoded->size) == 0;
+}
+
+static void try_queries(struct bytes input)
+{
+    for (uint8_t type = 0; type < MESSAGE_TYPE_COUNT; type++) {
+        struct message_query query;
+        struct buffer again = {0};
+        if (!message_is_query(type) || message_query_decode((enum message_type)type, input, &query))
+            continue;
+        message_query_encode(&query, &again);
+        assert(strlen(query.job) < NAME_JOB_ROOM && is_prefix(&again, input));
+        buffer_deinit(&again);
+    }
+}
+
 static void try_healths(struct bytes input)
 {
     struct arena arena = {0};
@@ -13,7 +32,7 @@ static void try_healths(struct bytes input)
     struct buffer again = {0};
     if (message_healths_decode(input, &arena, &list) == 0) {
         size_t written = message_healths_encode(list.items, list.count, &again);
-        assert(written < list.count || bytes_equal(buffer_view(&again), input));
+        assert(written < list.count || is_prefix(&again, input));
     }
     buffer_deinit(&again);
     arena_deinit(&arena);
@@ -26,7 +45,7 @@ static void try_permits(struct bytes input)
     if (permit_list_decode(input, &list))
         return;
     permit_list_encode(&list, &again);
-    assert(list.count <= LIMIT_PERMIT_COUNT_MAX && again.size == input.size);
+    assert(list.count <= LIMIT_PERMIT_COUNT_MAX && is_prefix(&again, input));
     buffer_deinit(&again);
     permit_list_deinit(&list);
 }
@@ -51,7 +70,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct message_list list;
     struct message_take take;
     struct message_taken taken;
-    struct message_ask ask;
     struct message_told told;
     struct message_compare compare;
     struct message_compared compared;
@@ -63,20 +81,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     bool is_list = message_list_decode(input, &arena, &list) == 0;
     bool is_take = message_take_decode(input, &arena, &take) == 0;
     bool is_ids = message_ids_decode(input, &ids, &count) == 0;
-    bool is_ask = message_ask_decode(input, &ask) == 0;
     bool is_told = message_told_decode(input, &arena, &told) == 0;
     bool is_compare = message_compare_decode(input, &arena, &compare) == 0;
     bool is_compared = message_compared_decode(input, &compared) == 0;
     bool is_offer = message_offer_decode(input, &offer) == 0;
     assert(!is_list || list.count <= MESSAGE_LIST_MAX);
     assert(!is_take || take.count <= MESSAGE_LIST_MAX);
-    assert(!is_ids || count * HASH_SIZE == size);
-    assert(!is_ask || strlen(ask.job) < NAME_JOB_ROOM);
+    assert(!is_ids || count * HASH_SIZE + 2 <= size);
     assert(!is_told || (told.live_count <= size && told.envelopes.count <= MESSAGE_LIST_MAX &&
                         told.story_count <= MESSAGE_LIST_MAX));
     assert(!is_compare || compare.count <= LIMIT_COMPARED_JOB_COUNT_MAX);
     assert(!is_compared || compared.count <= LIMIT_COMPARED_JOB_COUNT_MAX);
-    assert(!is_offer || (offer.count <= MESSAGE_LIST_MAX && offer.count * HASH_SIZE + 8 == size));
+    assert(!is_offer || (offer.count <= MESSAGE_LIST_MAX && offer.count * HASH_SIZE + 10 <= size));
     if (message_detour_decode(input, &detour) == 0) {
         message_detour_encode(&detour, &again);
         assert(bytes_equal(buffer_view(&again), input));
@@ -85,8 +101,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (message_taken_decode(input, &arena, &taken) == 0) {
         assert(taken.count <= MESSAGE_LIST_MAX);
         size_t written = message_taken_encode(taken.jobs, taken.count, &again);
-        assert(written < taken.count || bytes_equal(buffer_view(&again), input));
+        assert(written < taken.count || is_prefix(&again, input));
     }
+    try_queries(input);
     try_healths(input);
     try_permits(input);
     try_tell(input);

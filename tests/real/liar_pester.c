@@ -46,11 +46,14 @@ static void ask_for_the_authority_log(struct liar_link *link)
 
 static void ask_for_history(struct liar_link *link)
 {
-    const struct message_ask ask = {
-        .number = 1, .kind = 1, .since_ms = INT64_MIN, .until_ms = INT64_MAX, .limit = UINT32_MAX};
+    const struct message_query ask = {.number = 1,
+                                      .type = MESSAGE_QUERY_RUN,
+                                      .since_ms = INT64_MIN,
+                                      .until_ms = INT64_MAX,
+                                      .limit = UINT32_MAX};
     struct buffer body = {0};
-    message_ask_encode(&ask, &body);
-    flood(link, MESSAGE_ASK, &body);
+    message_query_encode(&ask, &body);
+    flood(link, ask.type, &body);
     buffer_deinit(&body);
 }
 
@@ -62,7 +65,7 @@ static void say_garbage(struct liar_link *link)
     clock_entropy(bytes, sizeof bytes);
     clock_entropy(head, sizeof head);
     buffer_add(&body, bytes, (size_t)(head[1] | head[2] << 8) % sizeof bytes);
-    (void)!say(link, head[0] % (MESSAGE_PERMITTED + 2), &body);
+    (void)!say(link, head[0] % (MESSAGE_TYPE_COUNT + 1), &body);
     buffer_deinit(&body);
 }
 

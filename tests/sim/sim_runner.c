@@ -96,7 +96,7 @@ void sim_runner_forget_ahead(struct sim_runner *runner)
 static void say_hello(struct sim_runner *runner)
 {
     struct frame hello = {.kind = FRAME_HELLO,
-                          .name = "sim",
+                          .build = "sim",
                           .confined = MEMBER_CONFINED_FULL,
                           .is_root = true,
                           .slots = runner->is_broken ? 0 : LIMIT_RUNNING_COUNT_MAX};
@@ -112,7 +112,7 @@ void sim_runner_break(struct sim_runner *runner)
 
 static void say_heartbeat(struct sim_runner *runner)
 {
-    const struct frame frame = {.kind = FRAME_HEARTBEAT, .ok = !runner->needs_resume};
+    const struct frame frame = {.kind = FRAME_HEARTBEAT, .accepts_starts = !runner->needs_resume};
     sim_runner_say(runner, &frame);
 }
 
@@ -419,7 +419,7 @@ static void send_zone(struct sim_runner *runner, const char *name)
     char path[256];
     struct frame zone = {.kind = FRAME_ZONE};
     snprintf(path, sizeof path, "/usr/share/zoneinfo/%s", runner->zone_file ? runner->zone_file : name);
-    snprintf(zone.name, sizeof zone.name, "%s", name);
+    snprintf(zone.zone, sizeof zone.zone, "%s", name);
     FILE *file = runner->zone_file && !runner->zone_file[0] ? NULL : fopen(path, "rb");
     if (strcmp(name, FRAME_ZONE_VERSION) == 0)
         zone.data = bytes_of_text(runner->zone_version ? runner->zone_version : "# version 2026a\n# more\n");
@@ -473,7 +473,7 @@ static void take_frame(struct sim_runner *runner, const struct frame *frame)
         sim_runner_kept(runner, &frame->run, frame->taken[0]);
         return;
     case FRAME_ZONE_WANT:
-        want_zone(runner, frame->name);
+        want_zone(runner, frame->zone);
         return;
     case FRAME_RESUME:
         if (frame->boottime_ns < runner->gap_end_ns || !runner->needs_resume)

@@ -196,6 +196,37 @@ static void a_packet_held_back_over_a_suspend_opens_no_more(void **state)
     story_end(sim);
 }
 
+static uint64_t bytes_sent_unclassified(const struct core *core)
+{
+    return core->self.meter.sent_bytes[meter_class_of(MESSAGE_UNSUPPORTED)];
+}
+
+static void an_unknown_message_type_gets_one_reply_and_the_link_stays_open(void **state)
+{
+    (void)state;
+    static const uint8_t unknown_types[] = {0, MESSAGE_TYPE_COUNT, UINT8_MAX};
+    const size_t reply_size = 9; // the type and the first 8 bytes
+    struct sim *sim = story_begin(6, 2, "2026-09-22 10:00:00");
+    struct core *sender = sim->nodes[0]->core, *receiver = sim->nodes[1]->core;
+    const uint64_t rejected = sender->self.rejected + receiver->self.rejected;
+    for (size_t i = 0; i < COUNT_OF(unknown_types); i++) {
+        const struct bytes body = bytes_of("a request from a newer version", 4 * i * i);
+        const uint64_t replied = bytes_sent_unclassified(receiver);
+        assert_true(links_send(&sender->net, &receiver->self.id, (enum message_type)unknown_types[i], body));
+        const uint64_t sent = bytes_sent_unclassified(sender);
+        const uint64_t link_id = links_find_node(&sender->net, &receiver->self.id)->id;
+        sim_run(sim, SECONDS(5));
+        assert_int_equal(bytes_sent_unclassified(receiver), replied + reply_size);
+        assert_int_equal(bytes_sent_unclassified(sender), sent); // the reply is not answered
+        const struct link *link = links_find(&sender->net, link_id);
+        assert_true(link && link->is_open);
+    }
+    assert_int_equal(sender->self.meter.received_bytes[meter_class_of(MESSAGE_UNSUPPORTED)],
+                     COUNT_OF(unknown_types) * reply_size);
+    assert_int_equal(sender->self.rejected + receiver->self.rejected, rejected);
+    story_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -205,6 +236,7 @@ int main(void)
         cmocka_unit_test(strangers_prevent_no_take_over),
         cmocka_unit_test(who_names_anothers_datagram_key_harms_nobody),
         cmocka_unit_test(a_packet_held_back_over_a_suspend_opens_no_more),
+        cmocka_unit_test(an_unknown_message_type_gets_one_reply_and_the_link_stays_open),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -259,7 +259,7 @@ const struct frame *support_runner_wait(struct support_runner *runner, unsigned 
 
 bool support_runner_came(struct support_runner *runner, unsigned kinds)
 {
-    const struct frame question = {.kind = FRAME_ZONE_WANT, .name = "local"};
+    const struct frame question = {.kind = FRAME_ZONE_WANT, .zone = "local"};
     bool came = false;
     support_runner_send(runner, &question);
     while (receive(runner, PATIENCE_MS) && runner->got.frame.kind != FRAME_ZONE)

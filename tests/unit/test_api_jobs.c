@@ -62,7 +62,7 @@ static void jobs_that_are_named_come_in_that_order_and_nobody_is_asked(void **st
     assert_string_equal(heard->replies[0].is.job.job, "main/c");
     assert_string_equal(heard->replies[1].is.job.job, "main/a");
     assert_int_equal(heard->last.exit_status, 0);
-    assert_int_equal(support_room_count_said(room, &other, MESSAGE_ASK), 0);
+    assert_int_equal(support_room_count_said(room, &other, MESSAGE_QUERY_STATUS), 0);
 }
 
 static void of_a_deleted_job_only_its_life_is_told(void **state)

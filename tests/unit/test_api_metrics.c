@@ -24,23 +24,20 @@ static void ask(void)
     api_tick(&room->api);
 }
 
-// One job, a reply, or both.
-static void tell(const struct message_health *job, const struct control_reply *reply)
+// Sends a page with one job. The page is the last one if it has a `meter`.
+static void tell(struct message_health job, const struct control_reply *meter)
 {
-    struct buffer parts[2] = {{0}}, body = {0};
-    size_t count = 0;
-    if (job)
-        (void)message_healths_encode(job, 1, &parts[count++]);
-    if (reply)
-        control_reply_encode(reply, &parts[count++]);
-    struct bytes items[] = {buffer_view(&parts[0]), buffer_view(&parts[1])};
-    message_told_encode(&(struct message_told){.number = room->answers.items[0]->query,
-                                               .done = true,
-                                               .envelopes = {items, count}},
-                        &body);
+    struct buffer encoded = {0}, body = {0};
+    struct message_told told = {
+        .number = room->answers.items[0]->query, .done = true, .metrics.jobs = {&job, 1}};
+    if (meter)
+        control_reply_encode(meter, &encoded);
+    else
+        memcpy(told.metrics.last_job, job.job, sizeof job.job);
+    told.metrics.meter = buffer_view(&encoded);
+    message_told_encode(&told, &body);
     assert_true(told_received(&room->api, &other, buffer_view(&body)));
-    buffer_deinit(&parts[0]);
-    buffer_deinit(&parts[1]);
+    buffer_deinit(&encoded);
     buffer_deinit(&body);
     api_tick(&room->api);
 }
@@ -56,14 +53,15 @@ static const struct support_heard *hear(void)
     return heard;
 }
 
-static void an_older_node_is_asked_what_it_knows_and_named_as_silent(void **state)
+static void a_node_that_does_not_support_the_query_is_reported_as_silent(void **state)
 {
     (void)state;
-    struct message_ask asked;
+    struct buffer body = {0};
     ask();
-    assert_int_equal(message_ask_decode(support_room_last_said(room, &other, MESSAGE_ASK), &asked), 0);
-    assert_int_equal(asked.kind, MESSAGE_ASK_QUEUE);
-    tell(NULL, &(struct control_reply){.kind = CONTROL_REPLY_QUEUE});
+    message_unsupported_encode(MESSAGE_QUERY_METRICS,
+                               support_room_last_said(room, &other, MESSAGE_QUERY_METRICS), &body);
+    assert_true(told_unsupported(&room->api, &other, buffer_view(&body)));
+    buffer_deinit(&body);
     const struct support_heard *heard = hear();
     assert_true(heard->replies[0].is.meter.answered && !heard->replies[1].is.meter.answered);
     assert_int_equal(heard->replies[1].is.meter.state, CONTROL_ALIVE);
@@ -76,21 +74,24 @@ static void a_node_that_does_not_get_on_is_not_asked_again(void **state)
     (void)state;
     const struct message_health job = {.job = "main/backup"};
     ask();
-    tell(&job, NULL);
-    tell(&job, NULL);
-    assert_int_equal(support_room_count_said(room, &other, MESSAGE_ASK), 2);
+    tell(job, NULL);
+    tell(job, NULL);
+    assert_int_equal(support_room_count_said(room, &other, MESSAGE_QUERY_METRICS), 2);
     assert_int_equal(hear()->last.unreachable_count, 1);
 }
 
 static void a_node_that_is_slow_with_its_jobs_is_asked_for_its_meter_in_time(void **state)
 {
     (void)state;
-    struct message_ask asked;
+    struct message_query asked;
     ask();
     support_room_pass(room, 6000);
-    tell(&(struct message_health){.job = "main/a"}, NULL);
-    assert_int_equal(message_ask_decode(support_room_last_said(room, &other, MESSAGE_ASK), &asked), 0);
-    assert_int_equal(asked.from, MESSAGE_FROM_METER);
+    tell((struct message_health){.job = "main/a"}, NULL);
+    assert_int_equal(message_query_decode(MESSAGE_QUERY_METRICS,
+                                          support_room_last_said(room, &other, MESSAGE_QUERY_METRICS),
+                                          &asked),
+                     0);
+    assert_false(asked.wants_jobs);
     assert_true(room->answers.items[0]->unreachable_count > 0);
 }
 
@@ -99,7 +100,7 @@ static void a_node_speaks_neither_for_another_nor_of_times_to_come(void **state)
     (void)state;
     ask();
     tell(
-        &(struct message_health){.job = "main/backup", .life = 1, .good_ms = 2 * room->self.wall_ms},
+        (struct message_health){.job = "main/backup", .life = 1, .good_ms = 2 * room->self.wall_ms},
         &(struct control_reply){.kind = CONTROL_REPLY_METER, .is.meter = {.node = "somebody", .waiting = 3}});
     const struct support_heard *heard = hear();
     assert_string_equal(heard->replies[0].is.meter.node, fleet_node_name(&room->fleet, &other));
@@ -123,7 +124,7 @@ static void every_outcome_has_a_counter_whatever_its_reason(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(an_older_node_is_asked_what_it_knows_and_named_as_silent),
+        SUPPORT_ROOM_TEST(a_node_that_does_not_support_the_query_is_reported_as_silent),
         SUPPORT_ROOM_TEST(a_node_that_does_not_get_on_is_not_asked_again),
         SUPPORT_ROOM_TEST(a_node_that_is_slow_with_its_jobs_is_asked_for_its_meter_in_time),
         SUPPORT_ROOM_TEST(a_node_speaks_neither_for_another_nor_of_times_to_come),

@@ -108,7 +108,7 @@ static void an_answer_is_made_of_all_disks(void **state)
     (void)state;
     support_room_pass(room, 60000);
     const uint64_t query = ask_for_runs();
-    assert_int_equal(support_room_count_said(room, &other, MESSAGE_ASK), 1);
+    assert_int_equal(support_room_count_said(room, &other, MESSAGE_QUERY_RUNS), 1);
     api_rows_done(&room->api, query, false);
     assert_int_equal(hear().exit_status, UINT32_MAX); // one has not answered yet
     other_tells(query, 1, false);
@@ -143,23 +143,45 @@ static void whose_link_breaks_is_waited_for_no_longer(void **state)
     assert_string_equal(hear().missing, "node-101");
 }
 
+static void receive_unsupported(enum message_type type, struct bytes rejected)
+{
+    struct buffer body = {0};
+    message_unsupported_encode((uint8_t)type, rejected, &body);
+    assert_true(told_unsupported(&room->api, &other, buffer_view(&body)));
+    buffer_deinit(&body);
+}
+
+static void an_unsupported_query_ends_at_once_as_incomplete(void **state)
+{
+    (void)state;
+    api_rows_done(&room->api, ask_for_runs(), false);
+    const struct bytes query = support_room_last_said(room, &other, MESSAGE_QUERY_RUNS);
+    receive_unsupported(MESSAGE_QUERY_QUEUE, query);
+    receive_unsupported(MESSAGE_QUERY_RUNS, bytes_of_text("another query"));
+    assert_int_equal(room->answers.count, 1);
+    receive_unsupported(MESSAGE_QUERY_RUNS, query);
+    const struct heard heard = hear();
+    assert_int_equal(heard.exit_status, 5);
+    assert_string_equal(heard.missing, "node-101");
+}
+
 static void a_job_that_never_was_has_no_history(void **state)
 {
     (void)state;
     const struct control_request request = {.kind = CONTROL_RUNS, .job = "main/typo", .run = ""};
     api_request(&room->api, CLIENT, &request);
     assert_int_equal(hear().exit_status, 4);
-    assert_int_equal(support_room_count_said(room, &other, MESSAGE_ASK), 0);
+    assert_int_equal(support_room_count_said(room, &other, MESSAGE_QUERY_RUNS), 0);
 }
 
 // --- another node asks ---
 
-static void is_asked(uint8_t kind)
+static void is_asked(enum message_type type)
 {
-    const struct message_ask ask = {.number = 5, .kind = kind, .job = "main/backup", .limit = 10};
+    const struct message_query ask = {.type = type, .number = 5, .job = "main/backup", .limit = 10};
     struct buffer body = {0};
-    message_ask_encode(&ask, &body);
-    assert_true(ask_received(&room->intake, &other, buffer_view(&body)));
+    message_query_encode(&ask, &body);
+    assert_true(ask_received(&room->intake, &other, type, buffer_view(&body)));
     buffer_deinit(&body);
 }
 
@@ -176,7 +198,7 @@ static void a_record_with_many_rows_is_told_once(void **state)
 {
     (void)state;
     struct arena arena = {0};
-    is_asked(EFFECT_QUERY_RUNS);
+    is_asked(MESSAGE_QUERY_RUNS);
     const uint64_t query = support_room_next(room, EFFECT_QUERY)->is.query.query;
     struct event_row row = {.kind = EVENT_ROW_CLAIM, .record = {{1}}, .envelope = bytes_of_text("one")};
     assert_true(ask_row(&room->intake, query, &row));
@@ -202,13 +224,13 @@ static void how_a_job_went_last_its_owner_tells(void **state)
     struct arena arena = {0};
     struct job *job = jobs_find(&room->jobs, "main/backup");
     jobs_note_last(&job->outcomes.last, LEDGER_FAILED, SUPPORT_WALL_MS);
-    is_asked(MESSAGE_ASK_LATEST);
+    is_asked(MESSAGE_QUERY_STATUS);
     const struct message_told told = last_told(&arena);
     assert_int_equal(told.latest_count, 1);
     assert_int_equal(told.latest[0].status, LEDGER_FAILED);
     arena_deinit(&arena);
     job->tenure.role = TENURE_NOT_MINE;
-    is_asked(MESSAGE_ASK_LATEST);
+    is_asked(MESSAGE_QUERY_STATUS);
     assert_int_equal(last_told(&arena).latest_count, 0);
     arena_deinit(&arena);
 }
@@ -218,7 +240,7 @@ static void one_node_asks_so_much_at_a_time(void **state)
     (void)state;
     for (int i = 0; i < ASK_OF_NODE_MAX; i++) {
         assert_false(ask_is_busy(&room->intake, &other));
-        is_asked(EFFECT_QUERY_RUNS);
+        is_asked(MESSAGE_QUERY_RUNS);
     }
     assert_true(ask_is_busy(&room->intake, &other));
     assert_false(ask_is_busy(&room->intake, &room->self.id));
@@ -229,10 +251,15 @@ static void one_node_asks_so_much_at_a_time(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(for_a_glance_only_the_keepers_are_asked), TEST(an_answer_is_made_of_all_disks),
-        TEST(who_does_not_answer_in_time_is_named),    TEST(whose_link_breaks_is_waited_for_no_longer),
-        TEST(a_job_that_never_was_has_no_history),     TEST(a_record_with_many_rows_is_told_once),
-        TEST(how_a_job_went_last_its_owner_tells),     TEST(one_node_asks_so_much_at_a_time),
+        TEST(for_a_glance_only_the_keepers_are_asked),
+        TEST(an_answer_is_made_of_all_disks),
+        TEST(who_does_not_answer_in_time_is_named),
+        TEST(whose_link_breaks_is_waited_for_no_longer),
+        TEST(a_job_that_never_was_has_no_history),
+        TEST(a_record_with_many_rows_is_told_once),
+        TEST(how_a_job_went_last_its_owner_tells),
+        TEST(one_node_asks_so_much_at_a_time),
+        TEST(an_unsupported_query_ends_at_once_as_incomplete),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -68,10 +68,10 @@ static int be_network_process(int argc, char **argv)
     flag |= fstat(CHILD_NET_FD, &net) == 0 && stat(".", &here) == 0 && net.st_ino == here.st_ino ? 1 : 0;
     flag |= getsockopt(CHILD_CONTROL_FD, SOL_SOCKET, SO_ACCEPTCONN, &listens, &size) == 0 && listens ? 2 : 0;
     flag |= fcntl(CHILD_NET_FD + 1, F_GETFD) < 0 && fcntl(CHILD_NET_FD + 2, F_GETFD) < 0 ? 4 : 0;
-    snprintf(frame.name, sizeof frame.name, "%d-%d-%d-%s", flag, (int)geteuid(), (int)getegid(),
+    snprintf(frame.build, sizeof frame.build, "%d-%d-%d-%s", flag, (int)geteuid(), (int)getegid(),
              argc > 2 ? argv[2] : "");
     if (argc > 2 && strcmp(argv[2], "variables") == 0)
-        snprintf(frame.name, sizeof frame.name, "%s%s%s", getenv("TZ") ? "zone " : "",
+        snprintf(frame.build, sizeof frame.build, "%s%s%s", getenv("TZ") ? "zone " : "",
                  getenv("A_FILE") ? "file " : "", getenv("A_SECRET") ? "secret " : "");
     (void)!link_send(&link, &frame, NULL, 0);
     struct pollfd ready = {.fd = CHILD_RUNNER_FD, .events = POLLIN};
@@ -94,7 +94,7 @@ static const char *hear(struct world *world, struct link_delivery *delivery)
     struct pollfd ready = {.fd = world->child.link.fd, .events = POLLIN};
     assert_int_equal(poll(&ready, 1, 20000), 1);
     assert_int_equal(link_receive(&world->child.link, delivery), 0);
-    return delivery->frame.name;
+    return delivery->frame.build;
 }
 
 static int reap(struct world *world)

@@ -147,7 +147,7 @@ static bool hear(enum frame_kind kind)
 static void say(enum frame_kind kind)
 {
     struct frame frame = {.kind = kind, .boot = {1}, .confined = MEMBER_CONFINED_FULL, .slots = 64};
-    snprintf(frame.name, sizeof frame.name, "test");
+    snprintf(frame.build, sizeof frame.build, "test");
     assert_int_equal(link_send(&runner, &frame, NULL, 0), 0);
 }
 

@@ -165,7 +165,7 @@ static void the_ends_behind_an_occurrence_are_found_again_and_shown(void **state
     support_room_forget(room);
     assert_true(ends_show(&room->causes, report, &key));
     const struct frame *shown = support_room_next_frame(room, FRAME_SHOW);
-    assert_memory_equal(&shown->record, &key.cause, sizeof key.cause);
+    assert_memory_equal(&shown->cause, &key.cause, sizeof key.cause);
     const struct buffer *record = &room->causes.ends.items[0]->envelope;
     assert_int_equal(shown->data.size, record->size);
     assert_memory_equal(shown->data.data, record->data, record->size);

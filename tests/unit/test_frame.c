@@ -21,7 +21,10 @@ static struct frame full_frame(enum frame_kind kind)
                   .generation = 77,
                   .sent_boottime_ns = 123456789012345,
                   .clock_offset_ms = -600000},
+        .preflight = {{{5}}, {{6}}, 7},
+        .cause = {{8}},
         .ok = true,
+        .accepts_starts = true,
         .rule = 4,
         .reason = "due time is not one of the trigger's",
         .pid = 4711,
@@ -35,7 +38,7 @@ static struct frame full_frame(enum frame_kind kind)
         .system_ms = 6,
         .memory_bytes = 1 << 20,
         .action = FRAME_STOP,
-        .name = "Europe/Berlin",
+        .zone = "Europe/Berlin",
         .boottime_ns = 42,
         .confined = MEMBER_CONFINED_FULL,
         .is_root = true,
@@ -199,7 +202,7 @@ static void a_name_with_a_zero_byte_or_too_long_is_malformed(void **state)
     assert_int_equal(frame_decode(bytes_of(text, 5), &decoded), FRAME_MALFORMED);
     text[3] = 'T';
     assert_int_equal(frame_decode(bytes_of(text, 5), &decoded), 0);
-    assert_string_equal(decoded.name, "UTC");
+    assert_string_equal(decoded.zone, "UTC");
     memset(text + 2, 'a', sizeof text - 2);
     text[1] = FRAME_NAME_ROOM;
     assert_int_equal(frame_decode(bytes_of(text, 2 + FRAME_NAME_ROOM), &decoded), FRAME_MALFORMED);

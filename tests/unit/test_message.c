@@ -309,6 +309,73 @@ static void what_differs_and_what_is_lacking_come_through(void **state)
     buffer_deinit(&body);
 }
 
+static void every_query_type_round_trips_and_rejects_truncation(void **state)
+{
+    (void)state;
+    const struct message_query queries[] = {
+        {.type = MESSAGE_QUERY_OUTPUT,
+         .number = 1,
+         .job = "main/a",
+         .run = {{2}},
+         .first_segment = 60,
+         .limit = 4},
+        {.type = MESSAGE_QUERY_STATUS, .number = UINT64_MAX, .job = "main/a", .failed = true},
+        {.type = MESSAGE_QUERY_QUEUE, .number = 3, .limit = 5},
+        {.type = MESSAGE_QUERY_PREFLIGHT, .number = 4, .job = "main/a", .definition = {{6}}},
+        {.type = MESSAGE_QUERY_METRICS, .number = 5, .wants_jobs = true, .after_job = "main/b"}};
+    for (const struct message_query *sent = queries; sent < queries + COUNT_OF(queries); sent++) {
+        struct buffer body = {0};
+        struct message_query got;
+        message_query_encode(sent, &body);
+        for (size_t size = 0; size < body.size; size++)
+            assert_int_equal(message_query_decode(sent->type, bytes_of(body.data, size), &got),
+                             MESSAGE_MALFORMED);
+        buffer_add_text(&body, "a new field");
+        assert_int_equal(message_query_decode(sent->type, buffer_view(&body), &got), 0);
+        assert_true(got.number == sent->number && got.limit == sent->limit && got.failed == sent->failed);
+        assert_true(got.first_segment == sent->first_segment && got.wants_jobs == sent->wants_jobs);
+        assert_true(run_id_equal(&got.run, &sent->run) && hash_equal(&got.definition, &sent->definition));
+        assert_string_equal(got.job, sent->job);
+        assert_string_equal(got.after_job, sent->after_job);
+        buffer_deinit(&body);
+    }
+}
+
+// Appends bytes that no decoder knows. Empties the buffer for the next message; the view lasts until then.
+static struct bytes with_new_field(struct buffer *body)
+{
+    buffer_add_text(body, "a new field");
+    const struct bytes view = buffer_view(body);
+    body->size = 0;
+    return view;
+}
+
+static void trailing_fields_are_ignored(void **state)
+{
+    (void)state;
+    struct buffer body = full_taken();
+    struct arena arena = {0};
+    const struct hash id = {{1}};
+    struct message_offer offer;
+    struct message_compared compared;
+    assert_int_equal(message_taken_decode(with_new_field(&body), &arena, &(struct message_taken){0}), 0);
+    message_take_encode(&(struct message_take_job){.job = "main/a"}, 1, &body);
+    assert_int_equal(message_take_decode(with_new_field(&body), &arena, &(struct message_take){0}), 0);
+    message_list_encode(&(struct bytes){id.b, 1}, 1, &body);
+    assert_int_equal(message_list_decode(with_new_field(&body), &arena, &(struct message_list){0}), 0);
+    message_told_encode(&(struct message_told){0}, &body);
+    assert_int_equal(message_told_decode(with_new_field(&body), &arena, &(struct message_told){0}), 0);
+    message_compare_encode(&(struct message_compare){0}, &body);
+    assert_int_equal(message_compare_decode(with_new_field(&body), &arena, &(struct message_compare){0}), 0);
+    message_compared_encode(&(struct message_compared){.count = 1}, &body);
+    assert_int_equal(message_compared_decode(with_new_field(&body), &compared), 0);
+    message_offer_encode(&(struct message_offer){.ids = &id, .count = 1}, &body);
+    assert_int_equal(message_offer_decode(with_new_field(&body), &offer), 0);
+    assert_true(compared.count == 1 && offer.count == 1);
+    arena_deinit(&arena);
+    buffer_deinit(&body);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -325,6 +392,8 @@ int main(void)
         cmocka_unit_test(a_window_ends_four_times_as_far_back_as_the_one_before),
         cmocka_unit_test(a_detour_comes_through),
         cmocka_unit_test(what_differs_and_what_is_lacking_come_through),
+        cmocka_unit_test(every_query_type_round_trips_and_rejects_truncation),
+        cmocka_unit_test(trailing_fields_are_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -31,7 +31,10 @@ static void write_record(const struct hash *id)
 
 static void acknowledge(const struct node_id *from, const struct hash *id)
 {
-    assert_true(replication_acknowledged(&room->ledger, from, bytes_of(id->b, sizeof id->b)));
+    struct buffer body = {0};
+    message_ids_encode(id, 1, &body);
+    assert_true(replication_acknowledged(&room->ledger, from, buffer_view(&body)));
+    buffer_deinit(&body);
 }
 
 static size_t count_told(const struct node_id *to)

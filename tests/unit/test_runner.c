@@ -71,11 +71,11 @@ static void it_greets_and_then_says_that_starts_are_accepted(void **state)
 {
     struct support_runner *runner = *state;
     const struct frame *frame = support_runner_wait(runner, BIT(FRAME_HELLO));
-    assert_string_equal(frame->name, "test");
+    assert_string_equal(frame->build, "test");
     assert_int_equal(frame->is_root, geteuid() == 0);
     assert_in_range(frame->slots, 1, LIMIT_RUNNING_COUNT_MAX);
     frame = support_runner_wait(runner, BIT(FRAME_HEARTBEAT));
-    assert_true(frame->ok);
+    assert_true(frame->accepts_starts);
 }
 
 static void a_due_job_runs_and_its_output_and_end_come_back(void **state)
@@ -513,19 +513,19 @@ static void an_unknown_definition_is_asked_for_and_then_started(void **state)
 static void zones_are_read_for_the_network_process(void **state)
 {
     struct support_runner *runner = *state;
-    struct frame want = {.kind = FRAME_ZONE_WANT, .name = "Europe/Berlin"};
+    struct frame want = {.kind = FRAME_ZONE_WANT, .zone = "Europe/Berlin"};
     support_runner_send(runner, &want);
     const struct frame *frame = support_runner_wait(runner, BIT(FRAME_ZONE));
-    assert_string_equal(frame->name, "Europe/Berlin");
+    assert_string_equal(frame->zone, "Europe/Berlin");
     assert_true(frame->data.size > 100);
     assert_memory_equal(frame->data.data, "TZif", 4);
     static const char *const bad[] = {"../../etc/passwd", "/etc/passwd", "No/Such", "",
                                       "Europe",           "a//b",        "./UTC"};
     for (size_t i = 0; i < COUNT_OF(bad); i++) {
-        snprintf(want.name, sizeof want.name, "%s", bad[i]);
+        snprintf(want.zone, sizeof want.zone, "%s", bad[i]);
         support_runner_send(runner, &want);
         frame = support_runner_wait(runner, BIT(FRAME_ZONE));
-        assert_string_equal(frame->name, bad[i]);
+        assert_string_equal(frame->zone, bad[i]);
         assert_int_equal(frame->data.size, 0);
     }
 }
@@ -557,7 +557,7 @@ static void a_second_signal_ends_it_at_once(void **state)
     pid_t pid = run_until_ready(runner, "stubborn", true, &run);
     uint64_t before_ms = clock_now_ms();
     kill(runner->pid, SIGINT);
-    while (support_runner_wait(runner, BIT(FRAME_HEARTBEAT))->ok)
+    while (support_runner_wait(runner, BIT(FRAME_HEARTBEAT))->accepts_starts)
         continue;
     int status = support_runner_stop(runner, SIGINT);
     assert_true(WIFEXITED(status));

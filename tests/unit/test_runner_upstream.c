@@ -62,7 +62,7 @@ static bool show(struct support_runner *runner, const struct envelope_signer *si
     ledger_results_encode(result, 1, &body);
     envelope_sign(signer, ENVELOPE_RESULT, buffer_view(&body), &envelope);
     const struct frame frame = {
-        .kind = FRAME_SHOW, .record = *cause, .place = place, .data = buffer_view(&envelope)};
+        .kind = FRAME_SHOW, .cause = *cause, .place = place, .data = buffer_view(&envelope)};
     support_runner_send(runner, &frame);
     const struct frame *answer = support_runner_wait(runner, BIT(FRAME_FLOOR));
     buffer_deinit(&body);

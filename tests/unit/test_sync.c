@@ -40,7 +40,10 @@ static void what_is_announced_is_fetched_once(void **state)
     assert_int_equal(support_room_count_said(room, &other, MESSAGE_WANT), 0);
     sync_announced(&room->net, &other, &missing);
     const struct bytes wanted = support_room_last_said(room, &other, MESSAGE_WANT);
-    assert_memory_equal(wanted.data, &missing, sizeof missing);
+    const struct hash *ids;
+    size_t count;
+    assert_int_equal(message_ids_decode(wanted, &ids, &count), 0);
+    assert_true(count == 1 && hash_equal(ids, &missing));
 }
 
 static void who_wants_records_gets_those_that_are_here(void **state)
@@ -48,9 +51,12 @@ static void who_wants_records_gets_those_that_are_here(void **state)
     (void)state;
     const struct node_id other = support_room_meet(room, OTHER, NULL);
     const struct hash ids[] = {define("a"), {{1}}, define("b")};
-    assert_true(sync_wanted(&room->net, &other, bytes_of(ids[0].b, sizeof ids)));
+    struct buffer body = {0};
+    message_ids_encode(ids, COUNT_OF(ids), &body);
+    assert_true(sync_wanted(&room->net, &other, buffer_view(&body)));
     assert_int_equal(count_records(&other), 2);
-    assert_false(sync_wanted(&room->net, &other, bytes_of(ids[0].b, 7)));
+    assert_false(sync_wanted(&room->net, &other, bytes_of(body.data, 7)));
+    buffer_deinit(&body);
 }
 
 static void an_authority_log_is_told_from_where_it_ends(void **state)

@@ -102,7 +102,7 @@ static void a_file_that_changed_starts_its_job_once(void **state)
     support_room_forget(room);
     triggers_offer(&room->schedule, job);
     assert_non_null(support_room_next_frame(room, FRAME_RECORD)); // then the runner watches
-    struct frame seen = {.kind = FRAME_HAPPENED, .name = "a.csv"};
+    struct frame seen = {.kind = FRAME_HAPPENED, .file_change = "a.csv"};
     seen.start.definition = job->spec.definition_id;
     seen.start.cause_record.b[0] = 1;
     triggers_seen(&room->schedule, &seen);

@@ -19,7 +19,7 @@ static struct support_room *const room = &support_room_fixture;
 static void answer(const char *name, struct bytes data)
 {
     struct frame frame = {.kind = FRAME_ZONE, .data = data};
-    snprintf(frame.name, sizeof frame.name, "%s", name);
+    snprintf(frame.zone, sizeof frame.zone, "%s", name);
     jobs_follow_zone(&room->intake, &frame);
 }
 
@@ -39,7 +39,7 @@ static void a_zone_is_asked_for_once(void **state)
     assert_null(support_room_next_frame(room, FRAME_ZONE_WANT));
     assert_null(zones_find(&room->self, "Europe/Berlin", &problem));
     assert_string_equal(problem, ""); // it is on its way
-    assert_string_equal(support_room_next_frame(room, FRAME_ZONE_WANT)->name, "Europe/Berlin");
+    assert_string_equal(support_room_next_frame(room, FRAME_ZONE_WANT)->zone, "Europe/Berlin");
     assert_null(zones_find(&room->self, "Europe/Berlin", &problem));
     assert_null(support_room_next_frame(room, FRAME_ZONE_WANT));
     answer_with_file("Europe/Berlin");
@@ -102,7 +102,7 @@ static void the_version_of_the_zone_data_is_told(void **state)
 {
     (void)state;
     zones_want_version(&room->self);
-    assert_string_equal(support_room_next_frame(room, FRAME_ZONE_WANT)->name, FRAME_ZONE_VERSION);
+    assert_string_equal(support_room_next_frame(room, FRAME_ZONE_WANT)->zone, FRAME_ZONE_VERSION);
     answer(FRAME_ZONE_VERSION, bytes_of_text("# version 2026a\n# more"));
     assert_string_equal(room->self.zones.version, "2026a");
     answer(FRAME_ZONE_VERSION, bytes_of_text("something else"));

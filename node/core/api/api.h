@@ -24,6 +24,7 @@ struct jobs;
 struct ledger;
 struct message_latest;
 struct message_list;
+struct message_metrics;
 struct net;
 struct owner_rank;
 struct runs;
@@ -103,8 +104,8 @@ void api_list_more(struct api *api, struct answer *answer);
 
 // api_look.c
 void api_look(struct api *api, uint64_t client, const struct control_request *request);
-// What a node found is passed on. False: that was not the question.
-bool api_look_told(struct api *api, uint64_t query, const struct message_latest *found,
+// Forwards a node's preflight result to the client. An empty `problem` is not forwarded.
+void api_look_told(struct api *api, const struct answer *answer, const char *problem,
                    const struct node_id *from);
 void api_look_done(struct api *api, struct answer *answer);
 
@@ -147,13 +148,16 @@ void api_logs_done(struct api *api, struct answer *answer);
 
 // api_queue.c
 void api_queue(struct api *api, uint64_t client, const struct control_request *request);
-// What a node told of its queue is passed on. False: that was not the question.
-bool api_queue_told(struct api *api, uint64_t query, const struct message_list *replies,
+// Forwards a node's queue to the client.
+void api_queue_told(struct api *api, const struct answer *answer, const struct message_list *replies,
                     const struct node_id *from);
 void api_queue_done(struct api *api, struct answer *answer);
 
 // api_watch.c
 void api_watch(struct api *api, uint64_t client, const struct control_request *request);
+// Handle MESSAGE_WATCH and MESSAGE_WATCH_EVENTS. Both return false if the message is malformed.
+bool api_watch_subscribe(struct api *api, const struct node_id *from, struct bytes body);
+bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes body);
 void api_watch_told(struct api *api, const struct message_list *notes, const struct node_id *from);
 void api_watch_record(struct api *api, struct bytes record); // a person has given it here
 void api_watch_tick(struct api *api);                        // at the end of every step
@@ -162,8 +166,8 @@ uint64_t api_watch_deadline_ms(const struct api *api);       // UINT64_MAX: noth
 // api_metrics.c
 void api_metrics(struct api *api, uint64_t client, const struct control_request *request);
 void api_metrics_more(struct api *api, struct answer *answer);
-// A page of intake/readout.h. False: that was not the question.
-bool api_metrics_told(struct api *api, uint64_t query, const struct message_list *page,
+// Merges one page of a node's metrics into the answer.
+void api_metrics_told(struct api *api, struct answer *answer, const struct message_metrics *page,
                       const struct node_id *from);
 void api_metrics_list(struct api *api, struct answer *answer);
 

@@ -8,7 +8,6 @@
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/self.h"
-#include "proto/message.h"
 
 enum { LOOK_NODE_COUNT_MAX = 8 }; // where there are more they are mostly alike
 
@@ -43,20 +42,15 @@ void api_look(struct api *api, uint64_t client, const struct control_request *re
         api_look_done(api, answer);
 }
 
-bool api_look_told(struct api *api, uint64_t query, const struct message_latest *found,
+void api_look_told(struct api *api, const struct answer *answer, const char *problem,
                    const struct node_id *from)
 {
-    const struct answer *answer = answer_find(api->answers, query);
-    if (!answer || answer->kind != CONTROL_LOOK)
-        return false;
-    struct control_reply reply = {.kind = CONTROL_REPLY_STORY,
-                                  .is.story = {.node = fleet_node_name(api->fleet, from),
-                                               .what = found->trouble,
-                                               .job = answer->job,
-                                               .about = ""}};
-    if (found->trouble[0] && !found->job[0]) // with a name it is an older build that tells how the job went
+    struct control_reply reply = {
+        .kind = CONTROL_REPLY_STORY,
+        .is.story = {
+            .node = fleet_node_name(api->fleet, from), .what = problem, .job = answer->job, .about = ""}};
+    if (problem[0])
         answer_reply(api->answers, answer->client, &reply);
-    return true;
 }
 
 void api_look_done(struct api *api, struct answer *answer)

@@ -132,60 +132,52 @@ static void reply_meter(struct api *api, const struct answer *answer, const stru
     answer_reply(api->answers, answer->client, &reply);
 }
 
-// A node is asked on only from a later name, so it tells of no job twice.
-static void ask_on(struct api *api, struct answer_source *source, const struct message_healths *jobs)
+// Schedules the request for the next page. A node whose pages do not advance is not queried again.
+static void request_next_page(struct api *api, struct answer_source *source, const char *last_job)
 {
-    const char *last = jobs->count ? jobs->items[jobs->count - 1].job : NULL;
-    if (last && strcmp(last, source->after) <= 0)
+    if (last_job[0] && strcmp(last_job, source->after) <= 0)
         return;
-    if (last)
-        memcpy(source->after, last, sizeof source->after);
-    source->ask_ms = api->self->now_ms + (last ? 0 : AGAIN_MS);
+    if (last_job[0])
+        memcpy(source->after, last_job, sizeof source->after);
+    source->ask_ms = api->self->now_ms + (last_job[0] ? 0 : AGAIN_MS);
 }
 
-// What is no page, like the queue with which an older build answers, is the last that is heard of a node.
+// After an invalid page the node is not queried again and counts as not having answered.
 static void take_page(struct api *api, struct answer *answer, struct answer_source *source,
-                      const struct message_list *page)
+                      const struct message_metrics *page)
 {
     struct arena arena = {0};
-    struct message_healths jobs;
     struct control_reply last;
-    bool is_last = page->count == 2;
-    bool holds = (page->count == 1 || is_last) && !message_healths_decode(page->items[0], &arena, &jobs) &&
-                 jobs.count <= READOUT_JOB_COUNT + 1 &&
-                 (!is_last ||
-                  (!control_reply_decode(page->items[1], &arena, &last) && last.kind == CONTROL_REPLY_METER));
-    for (size_t i = 0; holds && answer->metering.has_jobs && i < jobs.count; i++)
-        merge(api, &answer->metering, &jobs.items[i]);
-    source->has_answered = holds && is_last;
+    const bool is_last = page->meter.size != 0;
+    const bool is_valid =
+        page->jobs.count <= READOUT_JOB_COUNT &&
+        (!is_last || (!control_reply_decode(page->meter, &arena, &last) && last.kind == CONTROL_REPLY_METER));
+    for (size_t i = 0; is_valid && answer->metering.has_jobs && i < page->jobs.count; i++)
+        merge(api, &answer->metering, &page->jobs.items[i]);
+    source->has_answered = is_valid && is_last;
     if (source->has_answered)
         reply_meter(api, answer, source, &last.is.meter);
-    else if (holds)
-        ask_on(api, source, &jobs);
+    else if (is_valid)
+        request_next_page(api, source, page->last_job);
     arena_deinit(&arena);
 }
 
-bool api_metrics_told(struct api *api, uint64_t query, const struct message_list *page,
+void api_metrics_told(struct api *api, struct answer *answer, const struct message_metrics *page,
                       const struct node_id *from)
 {
-    struct answer *answer = answer_find(api->answers, query);
-    if (!answer || answer->kind != CONTROL_METRICS)
-        return false;
     for (size_t i = 0; i < answer->metering.source_count; i++)
         if (node_id_equal(&answer->metering.sources[i].node, from))
             take_page(api, answer, &answer->metering.sources[i], page);
     answer->poll_ms = api->self->now_ms;
-    return true;
 }
 
 // --- asking ---
 
 static void ask_self(struct api *api, struct answer *answer, struct answer_source *source, const char *after)
 {
-    struct readout_page page;
+    struct message_metrics page;
     readout_page(api->intake, after, &page);
-    struct bytes items[] = {buffer_view(&page.jobs), buffer_view(&page.meter)};
-    take_page(api, answer, source, &(struct message_list){items, page.meter.size ? 2 : 1});
+    take_page(api, answer, source, &page);
     readout_page_deinit(&page);
 }
 

@@ -53,19 +53,15 @@ static bool pass_told(struct listener *listener, struct bytes message, bool is_f
     return is_right;
 }
 
-bool api_queue_told(struct api *api, uint64_t query, const struct message_list *replies,
+void api_queue_told(struct api *api, const struct answer *answer, const struct message_list *replies,
                     const struct node_id *from)
 {
-    const struct answer *answer = answer_find(api->answers, query);
-    if (!answer || answer->kind != CONTROL_QUEUE)
-        return false;
     struct listener listener = {api->answers, answer->client};
     size_t count = 0;
     while (count < replies->count &&
            pass_told(&listener, replies->items[count], count == 0, fleet_node_name(api->fleet, from)))
         count++;
     api->self->rejected += count < replies->count;
-    return true;
 }
 
 void api_queue_done(struct api *api, struct answer *answer)

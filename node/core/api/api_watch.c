@@ -44,15 +44,11 @@ static struct control_reply watch_reply(const struct api *api, uint64_t left_out
 
 static void ask_member(struct api *api, const struct node_id *id, uint32_t lease_ms)
 {
-    const struct message_ask ask = {.number = MESSAGE_WATCH_NUMBER,
-                                    .kind = MESSAGE_ASK_LATEST,
-                                    .job = MESSAGE_WATCH_JOB,
-                                    .limit = lease_ms};
     struct buffer body = {0};
     if (node_id_equal(id, &api->self->id) || !fleet_is_counted(api->fleet, id))
         return;
-    message_ask_encode(&ask, &body);
-    (void)links_send(api->net, id, MESSAGE_ASK, buffer_view(&body));
+    message_watch_encode(lease_ms, &body);
+    (void)links_send(api->net, id, MESSAGE_WATCH, buffer_view(&body));
     buffer_deinit(&body);
 }
 
@@ -166,6 +162,26 @@ void api_watch_told(struct api *api, const struct message_list *notes, const str
     }
 }
 
+bool api_watch_subscribe(struct api *api, const struct node_id *from, struct bytes body)
+{
+    uint32_t lease_ms;
+    if (message_watch_decode(body, &lease_ms))
+        return false;
+    watch_lease(&api->answers->watch, from, api->self->now_ms + MIN_OF(lease_ms, (uint32_t)WATCH_LEASE_MS));
+    return true;
+}
+
+bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes body)
+{
+    struct arena arena = {0};
+    struct message_list notes;
+    const bool is_valid = message_list_decode(body, &arena, &notes) == 0;
+    if (is_valid)
+        api_watch_told(api, &notes, from);
+    arena_deinit(&arena);
+    return is_valid;
+}
+
 static void tell_peers(struct api *api, enum message_type type, struct bytes body)
 {
     const struct watch *watch = &api->answers->watch;
@@ -179,13 +195,11 @@ static void pass_notes(struct api *api)
     struct watch *watch = &api->answers->watch;
     struct buffer body = {0};
     watch_count_left_out(watch);
-    const struct message_told told = {.number = MESSAGE_WATCH_NUMBER,
-                                      .envelopes = {watch->notes, watch->note_count}};
     if (!watch->note_count)
         return;
-    message_told_encode(&told, &body);
-    tell_peers(api, MESSAGE_TOLD, buffer_view(&body));
-    api_watch_told(api, &told.envelopes, &api->self->id);
+    message_list_encode(watch->notes, watch->note_count, &body);
+    tell_peers(api, MESSAGE_WATCH_EVENTS, buffer_view(&body));
+    api_watch_told(api, &(struct message_list){watch->notes, watch->note_count}, &api->self->id);
     watch_clear(watch);
     buffer_deinit(&body);
 }

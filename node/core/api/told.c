@@ -92,33 +92,66 @@ static void take_away(struct api *api, uint64_t query, const struct node_id *id)
         answer_unreachable(answer, node->name);
 }
 
+// Applies a reply to a history or status query.
+static void apply_rows(struct api *api, const struct message_told *told, const struct node_id *from)
+{
+    struct telling telling = {api, told->number, from};
+    for (size_t i = 0; i < told->envelopes.count; i++)
+        if (!ledger_receive_read(api->self, told->envelopes.items[i], told_row, &telling))
+            api->self->rejected++;
+    for (size_t i = 0; i < told->story_count; i++)
+        take_story(&telling, &told->stories[i]);
+    for (size_t i = 0; i < told->live_count; i++)
+        take_live(api, told->number, &told->live[i], told->live_started_ms[i]);
+    for (size_t i = 0; i < told->latest_count; i++)
+        api_latest(api, told->number, &told->latest[i]);
+    for (size_t i = 0; i < told->away_count; i++)
+        take_away(api, told->number, &told->away[i]);
+}
+
+// Applies a reply to a query of this type. Returns true if no further reply is expected from that node.
+static bool apply_reply(struct api *api, uint8_t type, const struct message_told *told,
+                        const struct node_id *from)
+{
+    struct answer *answer = answer_find(api->answers, told->number);
+    if (!answer)
+        return told->done;
+    switch (type) {
+    case MESSAGE_QUERY_QUEUE:
+        api_queue_told(api, answer, &told->queue, from);
+        return true;
+    case MESSAGE_QUERY_METRICS:
+        api_metrics_told(api, answer, &told->metrics, from);
+        return true;
+    case MESSAGE_QUERY_PREFLIGHT:
+        api_look_told(api, answer, told->preflight_problem, from);
+        return true;
+    default:
+        apply_rows(api, told, from);
+        return told->done;
+    }
+}
+
 bool told_received(struct api *api, const struct node_id *from, struct bytes body)
 {
     struct arena arena = {0};
     struct message_told told;
     bool is_well_formed = message_told_decode(body, &arena, &told) == 0;
     size_t at = is_well_formed ? find_peer(api, told.number, from) : SIZE_MAX;
-    if (is_well_formed && told.number == MESSAGE_WATCH_NUMBER)
-        api_watch_told(api, &told.envelopes, from);
-    if (at != SIZE_MAX) {
-        struct telling telling = {api, told.number, from};
-        bool is_one_message = api_queue_told(api, told.number, &told.envelopes, from) ||
-                              api_metrics_told(api, told.number, &told.envelopes, from);
-        for (size_t i = 0; !is_one_message && i < told.envelopes.count; i++)
-            if (!ledger_receive_read(api->self, told.envelopes.items[i], told_row, &telling))
-                api->self->rejected++;
-        for (size_t i = 0; i < told.story_count; i++)
-            take_story(&telling, &told.stories[i]);
-        for (size_t i = 0; i < told.live_count; i++)
-            take_live(api, told.number, &told.live[i], told.live_started_ms[i]);
-        for (size_t i = 0; i < told.latest_count; i++)
-            if (!api_look_told(api, told.number, &told.latest[i], from))
-                api_latest(api, told.number, &told.latest[i]);
-        for (size_t i = 0; i < told.away_count; i++)
-            take_away(api, told.number, &told.away[i]);
-        if ((told.done || is_one_message) && (at = find_peer(api, told.number, from)) != SIZE_MAX)
-            one_less(api, at, false);
-    }
+    if (at != SIZE_MAX && apply_reply(api, api->answers->peers[at].type, &told, from) &&
+        (at = find_peer(api, told.number, from)) != SIZE_MAX)
+        one_less(api, at, false);
     arena_deinit(&arena);
     return is_well_formed;
+}
+
+bool told_unsupported(struct api *api, const struct node_id *from, struct bytes body)
+{
+    struct message_unsupported rejected;
+    if (message_unsupported_decode(body, &rejected))
+        return false;
+    const size_t at = find_peer(api, rejected.number, from);
+    if (at != SIZE_MAX && api->answers->peers[at].type == rejected.type)
+        one_less(api, at, true);
+    return true;
 }

@@ -14,5 +14,8 @@ void told_tick(struct api *api); // after every event: who is late is waited for
 void told_disconnected(struct api *api, const struct node_id *node);
 // Message TOLD; false: malformed.
 bool told_received(struct api *api, const struct node_id *from, struct bytes body);
+// Handles MESSAGE_UNSUPPORTED: if it rejects a pending query, stops waiting for that node and marks the
+// answer as incomplete. Sends nothing. Returns false if the message is malformed.
+bool told_unsupported(struct api *api, const struct node_id *from, struct bytes body);
 
 #endif

@@ -340,7 +340,7 @@ bool ends_show(struct causes *causes, const struct job *job, const struct known_
         if (!node_id_equal(&item->signer, &causes->self->id))
             runner_feed_node(causes->self, &item->signer);
         const struct frame frame = {.kind = FRAME_SHOW,
-                                    .record = key->cause,
+                                    .cause = key->cause,
                                     .place = (uint8_t)i,
                                     .index = (uint16_t)item->index,
                                     .data = buffer_view(&item->envelope)};

@@ -145,6 +145,7 @@ enum {
 struct ask_peer {   // a node that was asked and has not said all yet
     uint64_t query; // of the answer that waits
     struct node_id node;
+    uint8_t type; // enum message_type of the query that was sent
 };
 
 struct answers {

@@ -6,6 +6,7 @@
 #include "crdt/record_queue.h"
 #include "gossip/gossip.h"
 #include "gossip/random.h"
+#include "node/core/api/api.h"
 #include "node/core/api/told.h"
 #include "node/core/inbox/discovery_follow.h"
 #include "node/core/inbox/expelled.h"
@@ -123,15 +124,27 @@ static bool detour_heard(struct core *core, const struct node_id *from, struct b
 // What a copy of this node may have that the fleet has not (twin.h).
 static bool is_for_twin(uint8_t type)
 {
-    static const uint8_t types[] = {MESSAGE_KEEP,      MESSAGE_RECORDS, MESSAGE_RECONCILE,
-                                    MESSAGE_AUTHORITY, MESSAGE_WANT,    MESSAGE_COMPARE,
-                                    MESSAGE_COMPARED,  MESSAGE_OFFER,   MESSAGE_LACK};
+    static const uint8_t types[] = {MESSAGE_KEEP, MESSAGE_RECORDS,    MESSAGE_RECONCILE, MESSAGE_AUTHORITY,
+                                    MESSAGE_WANT, MESSAGE_COMPARE,    MESSAGE_COMPARED,  MESSAGE_OFFER,
+                                    MESSAGE_LACK, MESSAGE_UNSUPPORTED};
     return memchr(types, type, sizeof types) != NULL;
+}
+
+static bool reply_unsupported(struct core *core, const struct node_id *to, uint8_t type,
+                              struct bytes rejected)
+{
+    struct buffer body = {0};
+    message_unsupported_encode(type, rejected, &body);
+    (void)links_send(&core->net, to, MESSAGE_UNSUPPORTED, buffer_view(&body));
+    buffer_deinit(&body);
+    return true;
 }
 
 // False: the message is malformed, the link is not worth keeping.
 static bool hand_on(struct core *core, const struct node_id *from, uint8_t type, struct bytes body)
 {
+    if (!message_is_known(type))
+        return reply_unsupported(core, from, type, body);
     if (node_id_equal(from, &core->self.id) && !is_for_twin(type))
         return type == MESSAGE_KEPT || (type == MESSAGE_TWIN && twin_received(core, body));
     switch ((enum message_type)type) {
@@ -155,8 +168,12 @@ static bool hand_on(struct core *core, const struct node_id *from, uint8_t type,
         return takeover_asked(&core->takeovers, from, body);
     case MESSAGE_TAKEN:
         return takeover_answered(&core->takeovers, from, body);
-    case MESSAGE_ASK:
-        return ask_received(&core->intake, from, body);
+    case MESSAGE_UNSUPPORTED:
+        return told_unsupported(&core->api, from, body);
+    case MESSAGE_WATCH:
+        return api_watch_subscribe(&core->api, from, body);
+    case MESSAGE_WATCH_EVENTS:
+        return api_watch_receive(&core->api, from, body);
     case MESSAGE_TOLD:
         return told_received(&core->api, from, body);
     case MESSAGE_PROBE:
@@ -180,25 +197,24 @@ static bool hand_on(struct core *core, const struct node_id *from, uint8_t type,
     case MESSAGE_HEALTH:
     case MESSAGE_HEALTH_WANT:
         return bulletin_received(&core->schedule, from, (enum message_type)type, body);
-    case MESSAGE_TWIN:
-        break;
+    default:
+        return message_is_query(type) && ask_received(&core->intake, from, (enum message_type)type, body);
     }
-    return false;
 }
 
 // --- questions that wait ---
 
-// Those with answers that may be much larger than they are.
+// Requests whose replies may be larger than the request. They wait while the peer is not reading.
 static bool is_question(uint8_t type)
 {
     return type == MESSAGE_WANT || type == MESSAGE_AUTHORITY || type == MESSAGE_RECONCILE ||
-           type == MESSAGE_ASK;
+           message_is_query(type) || !message_is_known(type);
 }
 
 static bool has_to_wait(const struct core *core, const struct link *link, uint8_t type)
 {
     return links_is_full(&core->net, link) ||
-           (type == MESSAGE_ASK && ask_is_busy(&core->intake, &link->node));
+           (message_is_query(type) && ask_is_busy(&core->intake, &link->node));
 }
 
 static void serve(struct core *core, struct link *link)

@@ -93,35 +93,35 @@ static bool find_owner(struct intake *intake, const struct answer *answer, struc
     return true;
 }
 
-// A build without a queue tells no capacity, and would take the question for malformed.
-static bool understands(const struct intake *intake, const struct message_ask *ask, const struct node_id *id)
-{
-    const struct resources *capacity = fleet_capacity(intake->fleet, id);
-    return ask->kind != MESSAGE_ASK_QUEUE || (capacity && capacity->count);
-}
+// The query type for each kind of database query that other nodes may run on this node.
+static const enum message_type HISTORY_TYPES[] = {
+    [EFFECT_QUERY_RUNS] = MESSAGE_QUERY_RUNS,       [EFFECT_QUERY_RUN] = MESSAGE_QUERY_RUN,
+    [EFFECT_QUERY_DUE] = MESSAGE_QUERY_DUE,         [EFFECT_QUERY_SEGMENTS] = MESSAGE_QUERY_OUTPUT,
+    [EFFECT_QUERY_STORY] = MESSAGE_QUERY_EVENT_LOG, [EFFECT_QUERY_CAUSE] = MESSAGE_QUERY_CAUSE,
+};
 
 // Or `only` these, where there are some.
-static size_t ask_all(struct intake *intake, struct answer *answer, const struct message_ask *ask,
+static size_t ask_all(struct intake *intake, struct answer *answer, const struct message_query *ask,
                       const struct node_id *only, size_t only_count)
 {
     struct answers *answers = intake->answers;
     struct buffer body = {0};
     size_t asked = 0;
-    message_ask_encode(ask, &body);
+    message_query_encode(ask, &body);
     for (const struct directory_node *node = NULL; (node = directory_next(&intake->self->directory, node));) {
         enum fleet_state state = fleet_state_of(intake->fleet, &node->id);
         if (node_id_equal(&node->id, &intake->self->id) || node->is_revoked || state == FLEET_LEFT ||
             (only_count && !node_id_is_among(&node->id, only, only_count)))
             continue;
-        if (state == FLEET_DEAD || state == FLEET_UNHEARD || !understands(intake, ask, &node->id)) {
-            if ((only_count && ask->kind == MESSAGE_ASK_QUEUE) ||
+        if (state == FLEET_DEAD || state == FLEET_UNHEARD) {
+            if ((only_count && ask->type == MESSAGE_QUERY_QUEUE) ||
                 may_know_more(intake, answer->job, &node->id))
                 answer_unreachable(answer, node->name);
             continue;
         }
         *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) =
-            (struct ask_peer){ask->number, node->id};
-        links_send(intake->net, &node->id, MESSAGE_ASK, buffer_view(&body));
+            (struct ask_peer){ask->number, node->id, (uint8_t)ask->type};
+        links_send(intake->net, &node->id, ask->type, buffer_view(&body));
         asked++;
     }
     buffer_deinit(&body);
@@ -131,15 +131,16 @@ static size_t ask_all(struct intake *intake, struct answer *answer, const struct
 // Asks the others the same as this disk. Returns how many will answer.
 static size_t ask_others(struct intake *intake, struct answer *answer, const struct effect_query *query)
 {
-    struct message_ask ask = {.number = query->query,
-                              .kind = (uint8_t)query->kind,
-                              .run = query->run,
-                              .cause = query->cause,
-                              .from = query->from,
-                              .since_ms = query->since_ms,
-                              .until_ms = query->until_ms,
-                              .limit = query->limit,
-                              .failed = query->failed};
+    assert(query->kind < COUNT_OF(HISTORY_TYPES));
+    struct message_query ask = {.type = HISTORY_TYPES[query->kind],
+                                .number = query->query,
+                                .run = query->run,
+                                .cause = query->cause,
+                                .first_segment = query->from,
+                                .since_ms = query->since_ms,
+                                .until_ms = query->until_ms,
+                                .limit = query->limit,
+                                .failed = query->failed};
     snprintf(ask.job, sizeof ask.job, "%s", query->job);
     memcpy(ask.run_prefix, query->run_prefix, sizeof ask.run_prefix);
     const struct job *job = answer->keepers ? jobs_find(intake->jobs, answer->job) : NULL;
@@ -165,7 +166,8 @@ void ask_fleet(struct intake *intake, struct answer *answer, struct effect_query
 
 size_t ask_latest(struct intake *intake, struct answer *answer)
 {
-    struct message_ask ask = {.number = answer->query, .kind = MESSAGE_ASK_LATEST, .failed = answer->failed};
+    struct message_query ask = {
+        .number = answer->query, .type = MESSAGE_QUERY_STATUS, .failed = answer->failed};
     struct node_id owner;
     memcpy(ask.job, answer->job, sizeof ask.job);
     return answer->local ? 0 : ask_all(intake, answer, &ask, &owner, find_owner(intake, answer, &owner));
@@ -173,7 +175,7 @@ size_t ask_latest(struct intake *intake, struct answer *answer)
 
 size_t ask_queues(struct intake *intake, struct answer *answer, const struct node_id *nodes, size_t count)
 {
-    struct message_ask ask = {.number = answer->query, .kind = MESSAGE_ASK_QUEUE, .limit = answer->limit};
+    struct message_query ask = {.number = answer->query, .type = MESSAGE_QUERY_QUEUE, .limit = answer->limit};
     memcpy(ask.job, answer->job, sizeof ask.job);
     return answer->local ? 0 : ask_all(intake, answer, &ask, nodes, count);
 }
@@ -181,8 +183,8 @@ size_t ask_queues(struct intake *intake, struct answer *answer, const struct nod
 size_t ask_look(struct intake *intake, struct answer *answer, const struct job *job,
                 const struct node_id *nodes, size_t count)
 {
-    struct message_ask ask = {
-        .number = answer->query, .kind = MESSAGE_ASK_LATEST, .cause = job->spec.definition_id};
+    struct message_query ask = {
+        .number = answer->query, .type = MESSAGE_QUERY_PREFLIGHT, .definition = job->spec.definition_id};
     const struct bytes definition = table_record_bytes(job->row->active);
     struct buffer body = {0};
     assert(count > 0); // else all would be asked
@@ -198,17 +200,15 @@ bool ask_readout(struct intake *intake, const struct answer *answer, const struc
                  const char *after)
 {
     struct answers *answers = intake->answers;
-    struct message_ask ask = {.number = answer->query,
-                              .kind = MESSAGE_ASK_QUEUE,
-                              .from = after ? MESSAGE_FROM_METRICS : MESSAGE_FROM_METER,
-                              .limit = 1};
+    struct message_query ask = {
+        .number = answer->query, .type = MESSAGE_QUERY_METRICS, .wants_jobs = after != NULL};
     struct buffer body = {0};
-    snprintf(ask.job, sizeof ask.job, "%s", after ? after : "");
-    message_ask_encode(&ask, &body);
-    bool is_sent = links_send(intake->net, node, MESSAGE_ASK, buffer_view(&body));
+    snprintf(ask.after_job, sizeof ask.after_job, "%s", after ? after : "");
+    message_query_encode(&ask, &body);
+    bool is_sent = links_send(intake->net, node, ask.type, buffer_view(&body));
     if (is_sent)
         *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) =
-            (struct ask_peer){ask.number, *node};
+            (struct ask_peer){ask.number, *node, (uint8_t)ask.type};
     buffer_deinit(&body);
     return is_sent;
 }
@@ -240,7 +240,7 @@ static const char *trouble_of(const struct intake *intake, const struct job *job
 }
 
 // From memory, as many as fit into each message.
-static void tell_latest(struct intake *intake, const struct node_id *to, const struct message_ask *ask)
+static void tell_latest(struct intake *intake, const struct node_id *to, const struct message_query *ask)
 {
     struct message_latest latest[ASK_LATEST_COUNT];
     struct message_told told = {.latest = latest};
@@ -269,17 +269,12 @@ static void tell_latest(struct intake *intake, const struct node_id *to, const s
 
 // Only the runner sees files and users, and it looks for nothing but what an operator signed. The question
 // travels in the frame, so nothing is kept of it here.
-static void tell_look(struct intake *intake, const struct node_id *to, const struct message_ask *ask)
+static void tell_look(struct intake *intake, const struct node_id *to, const struct message_query *ask)
 {
     const struct job *job = jobs_find(intake->jobs, ask->job);
-    const struct frame frame = {.kind = FRAME_LOOK,
-                                .start = {.definition = ask->cause,
-                                          .cause = FRAME_ORDERED,
-                                          .attempt = 1,
-                                          .member.node = *to,
-                                          .generation = ask->number}};
+    const struct frame frame = {.kind = FRAME_LOOK, .preflight = {ask->definition, *to, ask->number}};
     if (!intake->self->is_ready || !job || !job->row || job->spec.is_paused ||
-        !hash_equal(&job->spec.definition_id, &ask->cause) ||
+        !hash_equal(&job->spec.definition_id, &ask->definition) ||
         !jobs_runs_on(intake->jobs, job, &intake->self->id)) {
         ask_looked(intake, &frame);
         return;
@@ -290,11 +285,9 @@ static void tell_look(struct intake *intake, const struct node_id *to, const str
 
 void ask_looked(struct intake *intake, const struct frame *frame)
 {
-    const struct ask_question question = {.from = frame->start.member.node,
-                                          .number = frame->start.generation};
-    struct message_latest found = {.trouble = frame->reason};
-    tell(intake, &question,
-         &(struct message_told){.done = true, .latest = &found, .latest_count = frame->reason[0] != 0});
+    const struct ask_question question = {.from = frame->preflight.requester,
+                                          .number = frame->preflight.number};
+    tell(intake, &question, &(struct message_told){.done = true, .preflight_problem = frame->reason});
 }
 
 // As many as one message holds.
@@ -310,66 +303,67 @@ static void hold_reply(void *context, struct control_reply *reply)
         buffer_deinit(&encoded);
 }
 
-static void tell_queue(struct intake *intake, const struct node_id *to, const struct message_ask *ask)
+static void tell_queue(struct intake *intake, const struct node_id *to, const struct message_query *ask)
 {
     struct ask_question question = {.from = *to, .number = ask->number};
     queue_view_tell(intake->schedule, &(struct queue_view){ask->job, ask->limit, hold_reply, &question});
     tell(intake, &question,
-         &(struct message_told){.done = true, .envelopes = {question.held, question.held_count}});
+         &(struct message_told){.done = true, .queue = {question.held, question.held_count}});
     question_deinit(&question);
 }
 
-static void tell_readout(struct intake *intake, const struct node_id *to, const struct message_ask *ask)
+static void tell_readout(struct intake *intake, const struct node_id *to, const struct message_query *ask)
 {
     const struct ask_question question = {.from = *to, .number = ask->number};
-    struct readout_page page;
-    readout_page(intake, ask->from == MESSAGE_FROM_METRICS ? ask->job : NULL, &page);
-    struct bytes items[] = {buffer_view(&page.jobs), buffer_view(&page.meter)};
-    tell(intake, &question,
-         &(struct message_told){.done = true, .envelopes = {items, page.meter.size ? 2 : 1}});
-    readout_page_deinit(&page);
+    struct message_told told = {.done = true};
+    readout_page(intake, ask->wants_jobs ? ask->after_job : NULL, &told.metrics);
+    tell(intake, &question, &told);
+    readout_page_deinit(&told.metrics);
 }
 
-bool ask_received(struct intake *intake, const struct node_id *from, struct bytes body)
+// Starts the database query. ask_row and ask_rows_done send the replies.
+static void query_history(struct intake *intake, const struct node_id *from, const struct message_query *ask)
 {
-    struct message_ask ask;
-    if (message_ask_decode(body, &ask) || (ask.kind > EFFECT_QUERY_CAUSE && ask.kind < MESSAGE_ASK_QUEUE))
-        return false;
-    if (ask.number == MESSAGE_WATCH_NUMBER) {
-        watch_lease(&intake->answers->watch, from,
-                    intake->self->now_ms + MIN_OF(ask.limit, (uint32_t)WATCH_LEASE_MS));
-        return true;
-    }
-    if (ask.kind == MESSAGE_ASK_QUEUE &&
-        (ask.from == MESSAGE_FROM_METRICS || ask.from == MESSAGE_FROM_METER)) {
-        tell_readout(intake, from, &ask);
-        return true;
-    }
-    if (ask.kind >= MESSAGE_ASK_QUEUE) {
-        (ask.kind == MESSAGE_ASK_QUEUE ? tell_queue
-         : hash_is_zero(&ask.cause)    ? tell_latest
-                                       : tell_look)(intake, from, &ask);
-        return true;
-    }
+    enum effect_query_kind kind = 0;
+    while (HISTORY_TYPES[kind] != ask->type)
+        kind++;
     struct ask_question *question =
         APPEND(intake->questions, intake->question_count, intake->question_capacity);
     *question =
-        (struct ask_question){.from = *from, .number = ask.number, .query = ++intake->self->last_query};
-    memcpy(question->job, ask.job, sizeof question->job);
+        (struct ask_question){.from = *from, .number = ask->number, .query = ++intake->self->last_query};
+    memcpy(question->job, ask->job, sizeof question->job);
     struct effect_query query = {.query = question->query,
-                                 .kind = (enum effect_query_kind)ask.kind,
+                                 .kind = kind,
                                  .job = question->job,
-                                 .run = ask.run,
-                                 .cause = ask.cause,
-                                 .from = ask.from,
-                                 .since_ms = ask.since_ms,
-                                 .until_ms = ask.until_ms,
-                                 .limit = ask.limit,
-                                 .failed = ask.failed};
-    memcpy(query.run_prefix, ask.run_prefix, sizeof query.run_prefix);
+                                 .run = ask->run,
+                                 .cause = ask->cause,
+                                 .from = ask->first_segment,
+                                 .since_ms = ask->since_ms,
+                                 .until_ms = ask->until_ms,
+                                 .limit = ask->limit,
+                                 .failed = ask->failed};
+    memcpy(query.run_prefix, ask->run_prefix, sizeof query.run_prefix);
     coalesce_write_all(intake->runs); // a question sees all that has ended
     ledger_flush(intake->runs);
     outbox_query(&intake->self->outbox, &query);
+}
+
+bool ask_received(struct intake *intake, const struct node_id *from, enum message_type type,
+                  struct bytes body)
+{
+    struct message_query query;
+    if (message_query_decode(type, body, &query))
+        return false;
+    if (type == MESSAGE_QUERY_STATUS)
+        tell_latest(intake, from, &query);
+    else if (type == MESSAGE_QUERY_QUEUE)
+        tell_queue(intake, from, &query);
+    else if (type == MESSAGE_QUERY_PREFLIGHT)
+        tell_look(intake, from, &query);
+    else if (type == MESSAGE_QUERY_METRICS)
+        tell_readout(intake, from, &query);
+    else
+        query_history(intake, from, &query);
     return true;
 }
 

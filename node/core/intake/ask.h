@@ -8,6 +8,7 @@
 
 #include "proto/bytes.h"
 #include "proto/ids.h"
+#include "proto/message.h"
 #include "proto/name.h"
 
 struct answer;
@@ -16,7 +17,6 @@ struct event_row;
 struct frame;
 struct intake;
 struct job;
-struct message_story;
 
 enum {
     ASK_LATEST_COUNT = 256,    // jobs in one message
@@ -54,8 +54,9 @@ size_t ask_look(struct intake *intake, struct answer *answer, const struct job *
 bool ask_readout(struct intake *intake, const struct answer *answer, const struct node_id *node,
                  const char *after);
 
-// A question of another node; false: malformed.
-bool ask_received(struct intake *intake, const struct node_id *from, struct bytes body);
+// Handles a query (`type` is MESSAGE_QUERY_*) from another node. Returns false if it is malformed.
+bool ask_received(struct intake *intake, const struct node_id *from, enum message_type type,
+                  struct bytes body);
 bool ask_is_busy(const struct intake *intake, const struct node_id *from); // with questions of that node
 void ask_looked(struct intake *intake, const struct frame *frame); // what the runner says to one: FRAME_LOOK
 // What this disk says to it. False: the query is somebody else's.

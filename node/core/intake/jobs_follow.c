@@ -406,11 +406,11 @@ static void tell_others(struct intake *intake)
 
 void jobs_follow_zone(struct intake *intake, const struct frame *frame)
 {
-    if (strcmp(frame->name, FRAME_ZONE_VERSION) == 0) {
+    if (strcmp(frame->zone, FRAME_ZONE_VERSION) == 0) {
         take_version(intake, frame->data);
         return;
     }
-    struct zones_item *item = zones_find_item(&intake->self->zones, frame->name);
+    struct zones_item *item = zones_find_item(&intake->self->zones, frame->zone);
     if (!item)
         return;
     struct zone *zone = NULL;

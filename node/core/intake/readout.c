@@ -10,6 +10,7 @@
 #include "node/core/trigger/bulletin.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 // --- the disk ---
 
@@ -113,7 +114,7 @@ static bool speaks_for(struct intake *intake, const struct job *job)
 }
 
 struct walk {
-    struct message_health *items; // owned, READOUT_JOB_COUNT and one
+    struct message_health *items; // owned, capacity READOUT_JOB_COUNT
     size_t count;
     const struct job *passed; // the last of those that are dealt with; NULL: none
     size_t held_count; // from the first job on that the disk is asked about; for those behind it, it is too
@@ -147,25 +148,21 @@ static bool walk_jobs(struct intake *intake, const char *after, struct walk *wal
     return at == intake->jobs->count && !walk->held_count;
 }
 
-void readout_page(struct intake *intake, const char *after, struct readout_page *ret_page)
+void readout_page(struct intake *intake, const char *after, struct message_metrics *ret_page)
 {
-    struct walk walk = {.items = base_alloc(READOUT_JOB_COUNT + 1, sizeof *walk.items)};
+    struct walk walk = {.items = base_alloc(READOUT_JOB_COUNT, sizeof *walk.items)};
+    struct buffer meter = {0};
     bool is_last = knows_space(intake);
     is_last = (!after || walk_jobs(intake, after, &walk)) && is_last;
-    if (!is_last && walk.passed) {
-        walk.items[walk.count] = health_of(walk.passed);
-        walk.items[walk.count++].life = 0;
-    }
-    *ret_page = (struct readout_page){0};
-    size_t written = message_healths_encode(walk.items, walk.count, &ret_page->jobs);
-    assert(written == walk.count);
     if (is_last)
-        write_meter(intake, &ret_page->meter);
-    free(walk.items);
+        write_meter(intake, &meter);
+    *ret_page = (struct message_metrics){.jobs = {walk.items, walk.count}, .meter = buffer_view(&meter)};
+    if (!is_last && walk.passed)
+        memcpy(ret_page->last_job, walk.passed->name, strlen(walk.passed->name) + 1);
 }
 
-void readout_page_deinit(struct readout_page *page)
+void readout_page_deinit(struct message_metrics *page)
 {
-    buffer_deinit(&page->jobs);
-    buffer_deinit(&page->meter);
+    free(page->jobs.items);
+    free((void *)(uintptr_t)page->meter.data);
 }

@@ -25,16 +25,10 @@ struct readout {
     uint64_t size_bytes, size_max_bytes, free_bytes;
 };
 
-// On the wire a page is the list of a MESSAGE_TOLD: struct message_healths, then on the last page a reply
-// (proto/control.h) with the meter. Where more is to come, one more job with a life of 0 names where to go
-// on; a page without any asks for patience.
-struct readout_page {
-    struct buffer jobs, meter; // owned; `meter` is empty where more is to come
-};
-
-// `after`: a name, "" at first; NULL: no jobs.
-void readout_page(struct intake *intake, const char *after, struct readout_page *ret_page);
-void readout_page_deinit(struct readout_page *page);
+// Builds the page of jobs that follow `after` ("": the first page; NULL: no jobs, only the node's own
+// metrics). The caller releases the page with readout_page_deinit.
+void readout_page(struct intake *intake, const char *after, struct message_metrics *ret_page);
+void readout_page_deinit(struct message_metrics *page);
 
 // What this disk says. False: the query is another room's.
 bool readout_row(struct intake *intake, uint64_t query, const struct event_row *row);

@@ -290,7 +290,7 @@ bool replication_acknowledged(struct ledger *ledger, const struct node_id *from,
 static void acknowledge(struct ledger *ledger, size_t first, const struct node_id *to)
 {
     struct replication *keep = &ledger->replication;
-    struct buffer ids = {0};
+    struct buffer ids = {0}, body = {0};
     size_t kept = first;
     for (size_t i = first; i < keep->receipt_count; i++) {
         const struct replication_receipt receipt = keep->receipts[i];
@@ -302,7 +302,9 @@ static void acknowledge(struct ledger *ledger, size_t first, const struct node_i
             keep->receipts[kept++] = receipt;
     }
     keep->receipt_count = kept;
-    links_send(ledger->net, to, MESSAGE_KEPT, buffer_view(&ids));
+    message_ids_encode((const struct hash *)ids.data, ids.size / HASH_SIZE, &body);
+    links_send(ledger->net, to, MESSAGE_KEPT, buffer_view(&body));
+    buffer_deinit(&body);
     buffer_deinit(&ids);
 }
 

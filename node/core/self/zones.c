@@ -28,7 +28,7 @@ struct zones_item *zones_find_item(const struct zones *zones, const char *name)
 static void want(struct self *self, const char *name)
 {
     struct frame frame = {.kind = FRAME_ZONE_WANT};
-    snprintf(frame.name, sizeof frame.name, "%s", name);
+    snprintf(frame.zone, sizeof frame.zone, "%s", name);
     outbox_frame(&self->outbox, &frame);
 }
 

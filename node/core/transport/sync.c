@@ -301,7 +301,7 @@ bool sync_authority_asked(struct net *net, const struct node_id *from, struct by
     struct reader reader;
     reader_init(&reader, body);
     uint64_t number = reader_u64(&reader);
-    if (!reader_is_done(&reader))
+    if (reader.failed)
         return false;
     struct batch batch = {.net = net, .to = from};
     for (size_t i = authority_log_index_of(&net->self->authority, number);
@@ -338,8 +338,12 @@ bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes bo
 
 void sync_announced(struct net *net, const struct node_id *from, const struct hash *id)
 {
-    if (!find_record(net, id).size)
-        links_send(net, from, MESSAGE_WANT, bytes_of(id->b, sizeof id->b));
+    struct buffer body = {0};
+    if (find_record(net, id).size)
+        return;
+    message_ids_encode(id, 1, &body);
+    links_send(net, from, MESSAGE_WANT, buffer_view(&body));
+    buffer_deinit(&body);
 }
 
 bool sync_wanted(struct net *net, const struct node_id *from, struct bytes body)

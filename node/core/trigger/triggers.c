@@ -169,7 +169,7 @@ void triggers_seen(struct schedule *schedule, const struct frame *frame)
                         hash_equal(&job->spec.definition_id, &frame->start.definition) &&
                         cause_trigger_kind(schedule->causes, job, trigger) == DEFINITION_FILE;
         if (is_meant && schedule_occur(schedule, job, trigger, &frame->start.cause_record))
-            story_add(schedule->self, job, NULL, "a file was seen to change: %.120s", frame->name);
+            story_add(schedule->self, job, NULL, "a file was seen to change: %.120s", frame->file_change);
     }
 }
 

@@ -5,9 +5,9 @@
 
 #include "node/io/clock.h"
 
-static void answer(struct looks *looks, const struct frame_start *question, const struct reason *found)
+static void answer(struct looks *looks, const struct frame_preflight *question, const struct reason *found)
 {
-    struct frame frame = {.kind = FRAME_LOOK, .start = *question};
+    struct frame frame = {.kind = FRAME_LOOK, .preflight = *question};
     memcpy(frame.reason, found->text, sizeof frame.reason);
     child_send(looks->child, &frame);
 }
@@ -21,7 +21,7 @@ static struct looks_item *find_place(struct looks *looks)
 }
 
 // False: there is no room for one.
-static bool rehearse(struct looks *looks, const struct check *check)
+static bool rehearse(struct looks *looks, const struct check *check, const struct frame_preflight *question)
 {
     struct looks_item *item = find_place(looks);
     char *const nothing[] = {NULL};
@@ -36,7 +36,7 @@ static bool rehearse(struct looks *looks, const struct check *check)
     if (!item || !spawn_open_silence(&pipes))
         return false;
     request.subject.is_as_user = true;
-    *item = (struct looks_item){.question = *check->start, .until_ms = clock_now_ms() + LOOKS_LIMIT_MS};
+    *item = (struct looks_item){.question = *question, .until_ms = clock_now_ms() + LOOKS_LIMIT_MS};
     memcpy(item->node, request.subject.node, sizeof item->node);
     clock_entropy(item->id.b, sizeof item->id.b);
     item->starting = starters_add(looks->starters, &item->id, &request, &pipes);
@@ -44,17 +44,19 @@ static bool rehearse(struct looks *looks, const struct check *check)
     return true;
 }
 
-void looks_ask(struct looks *looks, const struct check_world *world, const struct frame_start *question,
+void looks_ask(struct looks *looks, const struct check_world *world, const struct frame_preflight *question,
                bool is_stopping)
 {
     struct check check;
     struct reason found = {0};
-    int outcome = check_standing(&check, world, question);
+    const struct frame_start start = {
+        .definition = question->definition, .cause = FRAME_ORDERED, .attempt = 1};
+    int outcome = check_standing(&check, world, &start);
     if (outcome == CHECK_DENIED && check.self)
         reason_set(&found, "%s will deny it: %s", check.self->name, check.reason.text);
     else if (outcome == 0 && check.user_trouble && strcmp(check.user_trouble, ACCOUNT_UNKNOWN) == 0)
         reason_set(&found, "there is no user %s on %s", check.user.name, check.self->name);
-    if (outcome != 0 || check.user_trouble || is_stopping || !rehearse(looks, &check))
+    if (outcome != 0 || check.user_trouble || is_stopping || !rehearse(looks, &check, question))
         answer(looks, question, &found);
     check_deinit(&check);
 }

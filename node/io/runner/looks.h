@@ -21,7 +21,7 @@ enum {
 struct looks_item {
     struct starters_item *starting; // borrowed; NULL: this place is free
     struct run_id id;               // no run has it
-    struct frame_start question;
+    struct frame_preflight question;
     char node[NAME_ROOM];
     uint64_t until_ms; // monotonic
 };
@@ -34,7 +34,7 @@ struct looks {                 // set the two pointers and zero the rest
 };
 
 // Starts a preflight check. Replies at once if the job is denied, no slot is free or the runner is stopping.
-void looks_ask(struct looks *looks, const struct check_world *world, const struct frame_start *question,
+void looks_ask(struct looks *looks, const struct check_world *world, const struct frame_preflight *question,
                bool is_stopping);
 bool looks_settle(struct looks *looks, const struct starters_done *done); // false: it is no rehearsal
 void looks_tick(struct looks *looks, uint64_t now_ms);                    // each beat

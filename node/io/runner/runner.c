@@ -332,7 +332,7 @@ static void resend_zones(struct runner *runner, uint64_t now_ms)
     for (size_t i = 0; i < runner->zones.count; i++) {
         struct zone_file *file = runner->zones.items[i];
         struct frame frame = {.kind = FRAME_ZONE, .data = buffer_view(&file->bytes)};
-        snprintf(frame.name, sizeof frame.name, "%s", file->name);
+        snprintf(frame.zone, sizeof frame.zone, "%s", file->name);
         if (file->has_changed && file->is_wanted)
             child_send(&runner->child, &frame);
         file->has_changed = false;

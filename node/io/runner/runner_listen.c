@@ -130,7 +130,7 @@ static void look(struct runner *runner, const struct frame *frame)
 {
     settle_feed(runner);
     const struct check_world world = runner_world(runner);
-    looks_ask(&runner->looks, &world, &frame->start, runner->is_stopping);
+    looks_ask(&runner->looks, &world, &frame->preflight, runner->is_stopping);
 }
 
 static void signal_run(struct runner *runner, const struct frame *frame)
@@ -167,9 +167,9 @@ static void kept(struct runner *runner, const struct frame *frame)
 
 static void zone_want(struct runner *runner, const struct frame *frame)
 {
-    struct zone_file *file = zone_files_get(&runner->zones, frame->name);
+    struct zone_file *file = zone_files_get(&runner->zones, frame->zone);
     struct frame reply = {.kind = FRAME_ZONE};
-    snprintf(reply.name, sizeof reply.name, "%s", frame->name);
+    snprintf(reply.zone, sizeof reply.zone, "%s", frame->zone);
     if (file) {
         file->is_wanted = true;
         reply.data = buffer_view(&file->bytes);

@@ -12,7 +12,7 @@ enum { OTHER_FILE_COUNT = 128 }; // that are not of runs
 
 void runner_beat(struct runner *runner)
 {
-    const struct frame frame = {.kind = FRAME_HEARTBEAT, .ok = runner->refuses[0] == '\0'};
+    const struct frame frame = {.kind = FRAME_HEARTBEAT, .accepts_starts = runner->refuses[0] == '\0'};
     child_send(&runner->child, &frame);
 }
 
@@ -51,7 +51,7 @@ static void say_hello(struct runner *runner)
                           .confined = apart ? MEMBER_CONFINED_FULL : MEMBER_CONFINED_PARTLY,
                           .is_root = geteuid() == 0,
                           .slots = count_slots(runner)};
-    snprintf(hello.name, sizeof hello.name, "%s", runner->options->build);
+    snprintf(hello.build, sizeof hello.build, "%s", runner->options->build);
     memcpy(hello.boot, runner->boot, sizeof hello.boot);
     child_send(&runner->child, &hello);
 }

@@ -248,13 +248,13 @@ static void print_news(const struct watch_report *report, char out[FRAME_NAME_RO
 
 static void tell(struct watches *watches, struct watches_news *news, uint64_t now_ms)
 {
-    struct frame frame = {.kind = FRAME_HAPPENED, .record = news->definition};
+    struct frame frame = {.kind = FRAME_HAPPENED};
     frame.start = (struct frame_start){.definition = news->definition,
                                        .trigger = news->trigger,
                                        .cause = FRAME_FILE,
                                        .cause_record = news->token,
                                        .attempt = 1};
-    print_news(&news->report, frame.name);
+    print_news(&news->report, frame.file_change);
     news->told_ms = now_ms;
     child_send(watches->child, &frame);
 }

@@ -337,9 +337,9 @@ void evidence_show(struct evidence *evidence, const struct frame *frame, struct 
 {
     struct shown_end end;
     const char *why_not = judge(evidence, frame, &end);
-    *ret_answer = (struct evidence_answer){.record = frame->record, .ok = !why_not};
+    *ret_answer = (struct evidence_answer){.record = frame->cause, .ok = !why_not};
     if (why_not)
         reason_set(&ret_answer->reason, "%s", why_not);
     else
-        shown_add_end(&evidence->shown, &frame->record, frame->place, &end);
+        shown_add_end(&evidence->shown, &frame->cause, frame->place, &end);
 }
