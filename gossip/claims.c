@@ -90,7 +90,6 @@ static void take_alive(struct members *members, struct members_node *node, const
     node->slots = alive->slots;
     keep_capacity(node, &alive->capacity);
     node->takes_work = alive->takes_work;
-    node->knows_groups = alive->knows_groups;
     node->clock_trusted = alive->clock_trusted;
     node->clock_doubted = false;
     node->clock_kept = alive->clock_kept;

@@ -62,7 +62,6 @@ struct members_node {
     uint32_t slots;
     struct resources capacity; // owned
     bool takes_work;
-    bool knows_groups;
     bool clock_trusted;
     bool clock_kept;         // right, by a time source
     uint32_t clock_error_ms; // 0: nobody can tell

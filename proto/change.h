@@ -58,7 +58,7 @@ struct order { // kind 23
     uint64_t stamp;
     uint64_t authority_number;
     // One run now may be ordered with another command. Its signer then chooses what runs, and so names the
-    // user it runs as. A build that does not know these fields finds such an order malformed.
+    // user it runs as.
     char user[NAME_ROOM];         // "": the command is as defined, and nothing below is set
     bool has_arguments;           // `arguments`, be they none, stand for those behind the program
     const char *const *arguments; // of a shell job: $1 ...

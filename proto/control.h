@@ -328,7 +328,7 @@ struct control_meter { // of one node; what is counted, since its network proces
     const char *node;
     enum control_state state; // as the node that was asked sees it
     const char *version;
-    bool answered; // else nothing more is known: it is away, slow, or of an older build
+    bool answered; // false: the node is offline, slow or does not support the query
     bool takes_work, clock_trusted;
     uint64_t up_ms;
     int64_t clock_offset_ms; // from the middle of the others

@@ -163,20 +163,6 @@ static void definition_check_environment(struct codec *codec, const struct defin
     }
 }
 
-// An older build has to keep and pass on every definition, also one that it cannot run. So what it would
-// refuse travels in a field that it skips, and it sees this.
-static const char STAND_IN[] = "needs-upgrade";
-
-static bool has_wide_user(const struct definition *definition)
-{
-    return definition->user[0] && !name_is_valid(bytes_of_text(definition->user));
-}
-
-static bool has_rule_zone(const struct definition *definition)
-{
-    return definition->zone && definition_zone_rule(definition->zone);
-}
-
 const char *definition_zone_rule(const char *zone)
 {
     return name_fits(DEFINITION_ZONE_RULE "*", zone) ? zone + strlen(DEFINITION_ZONE_RULE) : NULL;
@@ -191,45 +177,11 @@ static bool definition_is_rule_zone(const char *zone)
     return rule && *rule;
 }
 
-static void definition_write(const void *in, struct arena *room, void *message)
-{
-    const ProtobufCBinaryData stand_in = {sizeof STAND_IN - 1, (uint8_t *)(uintptr_t)STAND_IN}; // only read
-    Katydid__Definition__Definition *out = message;
-    (void)room;
-    if (has_wide_user(in)) {
-        out->wide_user = out->user;
-        out->user = stand_in;
-    }
-    if (has_rule_zone(in)) {
-        out->rule_zone = out->zone;
-        out->zone = stand_in;
-    }
-}
-
-// Only beside the stand-in: no build is to run a job as another user, or at other times, than this one.
-static void definition_read_wide(struct codec *codec, struct definition *definition)
-{
-    const Katydid__Definition__Definition *in = codec->message;
-    const struct bytes user = bytes_of(in->wide_user.data, in->wide_user.len),
-                       zone = bytes_of(in->rule_zone.data, in->rule_zone.len);
-    codec_check(codec, definition->user[0] && definition_is_zone(definition->zone));
-    codec_check(codec, !user.size || (name_is_user(user) && !name_is_valid(user) &&
-                                      strcmp(definition->user, STAND_IN) == 0));
-    codec_check(codec, !zone.size || (name_is_text(zone, LIMIT_NAME_SIZE_MAX) &&
-                                      strcmp(definition->zone, STAND_IN) == 0));
-    if (user.size && !codec->failed)
-        memcpy(memset(definition->user, 0, sizeof definition->user), user.data, user.size);
-    if (zone.size && !codec->failed) {
-        const char *text = arena_text(codec->arena, zone);
-        codec_check(codec, text && definition_is_rule_zone(text));
-        definition->zone = text;
-    }
-}
-
 static void definition_check(struct codec *codec, void *out)
 {
     struct definition *definition = out;
-    definition_read_wide(codec, definition);
+    codec_check(codec, name_is_user(bytes_of_text(definition->user)));
+    codec_check(codec, definition_is_zone(definition->zone) || definition_is_rule_zone(definition->zone));
     codec_check(codec, definition->life % 2 == 1);
     for (size_t i = 0; i < definition->need_count; i++)
         codec_check(codec, name_is_valid(bytes_of_text(definition->needs[i])));
@@ -249,7 +201,7 @@ static void definition_check(struct codec *codec, void *out)
 #define SPAN(number, member, most)                  CODEC_NUMBER(number, struct definition, member, 0, most),
 #define SIZE(number, member, most)                  CODEC_COUNTER(number, struct definition, member),
 #define NAME(number, member, most)                  CODEC_NAME_OR_EMPTY(number, struct definition, member),
-#define USER(number, member, most)                  NAME(number, member, most) // and see STAND_IN
+#define USER(number, member, most)                  CODEC_WORD(number, struct definition, member),
 #define TEXT(number, member, most)                  CODEC_TEXT_OR_NULL(number, struct definition, member, LIMIT_TEXT_SIZE_MAX),
 #define PATH(number, member, most)                  TEXT(number, member, most)
 #define WORD(number, member, most)                  SPAN(number, member, most)
@@ -322,7 +274,7 @@ static const struct codec_field FIELDS[] = {
 };
 static const struct codec_record DEFINITION = {
     CODEC_ROWS(FIELDS, struct definition), .descriptor = &katydid__definition__definition__descriptor,
-    .body_most = LIMIT_DEFINITION_SIZE_MAX, .read = definition_check, .write = definition_write};
+    .body_most = LIMIT_DEFINITION_SIZE_MAX, .read = definition_check};
 
 CODEC_FUNCTIONS(definition, struct definition, DEFINITION);
 
@@ -335,44 +287,9 @@ static struct hash definition_hash(const char *tag, const struct definition *def
     return hash;
 }
 
-// A build that has one has those before it.
-static const char *const NEEDS[] = {"limits",      "placement",   "extended-cron",
-                                    "cron-habits", "node-choice", "wide-names"};
-
-void definition_note_needs(struct definition *definition, bool has_extended_expression)
-{
-    bool needs_placement = definition->parts.kind || definition->retry_on || definition->group.limit;
-    bool needs_limits = definition->when.count || definition->demand.count || definition->max_parallel ||
-                        definition->memory_limit_bytes || definition->cpu_limit_milli ||
-                        definition->process_limit || definition->total_limit_ms || definition->pause_after ||
-                        definition->success_codes || definition->success_pattern ||
-                        definition->failure_pattern;
-    definition->needs = needs_placement ? &NEEDS[1] : needs_limits ? &NEEDS[0] : NULL;
-    if (has_extended_expression)
-        definition->needs = &NEEDS[2];
-    if (definition->background || definition->privileges) // else daemons die and mail is lost, and all is ok
-        definition->needs = &NEEDS[3];
-    if (definition->not_node_count || definition->prefer[0])
-        definition->needs = &NEEDS[4];
-    if (has_wide_user(definition) || has_rule_zone(definition))
-        definition->needs = &NEEDS[5];
-    definition->need_count = definition->needs != NULL;
-}
-
-static bool is_met(const char *need)
-{
-    for (size_t i = 0; i < COUNT_OF(NEEDS); i++)
-        if (strcmp(need, NEEDS[i]) == 0)
-            return true;
-    return false;
-}
-
 const char *definition_find_unmet_need(const struct definition *definition)
 {
-    for (size_t i = 0; i < definition->need_count; i++)
-        if (!is_met(definition->needs[i]))
-            return definition->needs[i];
-    return NULL;
+    return definition->need_count ? definition->needs[0] : NULL;
 }
 
 uint32_t definition_parallel_count(const struct definition *definition)

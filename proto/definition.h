@@ -191,11 +191,10 @@ enum {
 int definition_decode(struct bytes body, struct arena *arena, struct definition *ret) WARN_UNUSED;
 void definition_encode(const struct definition *definition, struct buffer *out);
 
-// A build skips fields that it does not know. Where a job would then run as its author did not allow, it says
-// what it needs, and such a build refuses it. So it does with an expression that the first builds cannot
-// read.
-void definition_note_needs(struct definition *definition, bool has_extended_expression);
-const char *definition_find_unmet_need(const struct definition *definition); // NULL: this build has all
+// Returns a feature that the definition requires and this version lacks, or NULL. Unknown fields are skipped,
+// so a later version lists a feature in `needs` if ignoring it would run the job incorrectly. This version
+// writes no `needs` and provides none.
+const char *definition_find_unmet_need(const struct definition *definition);
 uint32_t definition_parallel_count(const struct definition *definition); // of its runs on one node, at most
 
 // Do `node` and `not_nodes` leave it the node of this name?

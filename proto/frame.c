@@ -34,7 +34,7 @@ static void run(struct wire *wire, struct frame *frame)
     WIRE_BYTES(wire, frame->run.b);
 }
 
-// One byte, and the numbers only where there are some: so journals from before there were parts read alike.
+// One byte for the kind of target; the shard number and count follow for a numbered task only.
 static void target(struct wire *wire, struct frame_start *start)
 {
     enum { ANY_NODE, THIS_NODE, NUMBERED };

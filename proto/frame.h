@@ -126,7 +126,6 @@ enum {
     FRAME_REASON_ROOM = 160,
     FRAME_NAME_ROOM = 2 * NAME_ROOM,
     FRAME_ACK_COUNT_MAX = 1024,
-    FRAME_USAGE_SIZE = 16, // at the end of ENDED: written_bytes and frozen_ms
 };
 
 struct frame {

@@ -104,7 +104,6 @@ static const struct codec_field ALIVE_FIELDS[] = {
     CODEC_PART_OR_NONE(18, struct member_alive, copy, &ADDRESS),
     CODEC_NUMBER(19, struct member_alive, storage, 0, MEMBER_STORAGE_FAILED),
     CODEC_ANY(20, struct member_alive, clock_kept),
-    CODEC_ANY(30, struct member_alive, knows_groups),
     RESOURCES_ROW(21, struct member_alive, capacity),
 };
 static const struct codec_record ALIVE = {CODEC_ROWS(ALIVE_FIELDS, struct member_alive),

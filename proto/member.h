@@ -38,7 +38,6 @@ struct member_alive {
     uint32_t slots;             // processes that its runner can hold; <= LIMIT_RUNNING_COUNT_MAX
     struct resources capacity;
     bool takes_work;
-    bool knows_groups; // and the messages about them; an earlier build drops the link for those
     bool clock_trusted;
     bool clock_kept;         // right, by a time source
     uint32_t clock_error_ms; // how wrong it may be; 0: nobody can tell

@@ -15,7 +15,7 @@
 //   item     class u8 | size u16 | bytes   repeated to the end of the packet; class 0 is filling
 //
 // Filling is zeroes. One byte of it that is not tells the sender's load: 1 more than the runs it could start
-// at once. Builds that know nothing of load skip it.
+// at once.
 //
 // A summary is what two nodes compare to find out that they differ. Equal is the rule, so it travels as
 // a digest of 8 bytes in a ping and as nothing at all in the answer to an equal one; flag WHOLE says

@@ -349,25 +349,6 @@ static void a_missing_wire_to_the_owner_is_gone_round(void **state)
     story_end(scene.sim);
 }
 
-// To the others it is as if it had said so. It would drop the link.
-static void a_build_without_groups_is_neither_owner_nor_asked(void **state)
-{
-    (void)state;
-    struct scene scene = begin();
-    struct sim_node *others[] = {scene.a, scene.b, scene.c};
-    for (size_t i = 0; i < COUNT_OF(others); i++) {
-        struct core *core = others[i]->core;
-        ((struct members_node *)(uintptr_t)gossip_find(core->fleet.gossip, &scene.owner->identity->id))
-            ->knows_groups = false;
-    }
-    define(scene.a, 3, (struct sim_job){.name = "first", .work = {"for=7000"}});
-    define(scene.b, 5, (struct sim_job){.name = "second"});
-    sim_run(scene.sim, SECONDS(15));
-    assert_int_equal(scene.owner->core->groups.count, 0);
-    assert_int_equal(scene.owner->core->groups.permits.serial, 0); // it has answered nothing
-    end_in_order(&scene);
-}
-
 static void lie(struct sim_node *liar, struct sim_node *to, enum message_type type,
                 const struct permit_list *list)
 {
@@ -453,7 +434,6 @@ int main(void)
         cmocka_unit_test(waiting_has_its_limit_and_makes_the_job_busy),
         cmocka_unit_test(each_side_of_a_cut_has_the_limit_and_after_it_all_count),
         cmocka_unit_test(a_missing_wire_to_the_owner_is_gone_round),
-        cmocka_unit_test(a_build_without_groups_is_neither_owner_nor_asked),
         cmocka_unit_test(only_the_owner_grants_and_no_book_is_opened_for_a_name_made_up),
         cmocka_unit_test(a_grant_from_before_the_last_answer_is_void),
         cmocka_unit_test(what_a_liar_holds_is_free_when_it_is_expelled),

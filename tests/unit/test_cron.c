@@ -111,8 +111,7 @@ static void equal_expressions_are_equal_sets(void **state)
             fail_msg("'%s' is not '%s'", pairs[i][0], pairs[i][1]);
 }
 
-// The first of each pair is what the first builds refuse, so a definition has to say so.
-static void what_other_crons_write_is_understood_and_known_to_be_new(void **state)
+static void the_syntax_of_other_crons_is_accepted(void **state)
 {
     (void)state;
     static const char *const pairs[][2] = {
@@ -134,9 +133,8 @@ static void what_other_crons_write_is_understood_and_known_to_be_new(void **stat
         {"0 0 * * FridayL,Monday#2", "0 0 * * FRIL,MON#2"},
     };
     for (size_t i = 0; i < COUNT_OF(pairs); i++)
-        if (!same_meaning(pairs[i][0], pairs[i][1]) || !parsed(pairs[i][0]).is_extended ||
-            parsed(pairs[i][1]).is_extended)
-            fail_msg("'%s' is not a new way to say '%s'", pairs[i][0], pairs[i][1]);
+        if (!same_meaning(pairs[i][0], pairs[i][1]))
+            fail_msg("'%s' does not mean the same as '%s'", pairs[i][0], pairs[i][1]);
 }
 
 static void a_plus_makes_both_day_fields_count(void **state)
@@ -146,7 +144,6 @@ static void a_plus_makes_both_day_fields_count(void **state)
             "2026-11-13 00:00:00", "2027-08-13 00:00:00");
     DUE_UTC("0 0 L * +SAT,SUN", "2026-01-01 00:00:00", "2026-01-31 00:00:00", "2026-02-28 00:00:00",
             "2026-05-31 00:00:00");
-    assert_true(parsed("0 0 13 * +FRI").is_extended);
 }
 
 static void due_times_come_in_order(void **state)
@@ -476,7 +473,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(equal_expressions_are_equal_sets),
-        cmocka_unit_test(what_other_crons_write_is_understood_and_known_to_be_new),
+        cmocka_unit_test(the_syntax_of_other_crons_is_accepted),
         cmocka_unit_test(a_plus_makes_both_day_fields_count),
         cmocka_unit_test(due_times_come_in_order),
         cmocka_unit_test(the_year_2100_has_no_leap_day),

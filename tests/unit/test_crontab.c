@@ -216,10 +216,8 @@ static const struct definition *import_as(const char *dialect, const char *machi
     buffer_add_u8(&import.notes, 0);
     assert_int_equal(set.job_count, import.job_count);
     for (size_t i = 0; i < set.job_count; i++) {
-        struct definition read = set.jobs[i].definition;
-        read.need_count = 0;
         const struct hash made = definition_content(&import.jobs[i].definition),
-                          again = definition_content(&read);
+                          again = definition_content(&set.jobs[i].definition);
         assert_true(hash_equal(&made, &again));
     }
     return &set.jobs[0].definition;

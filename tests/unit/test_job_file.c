@@ -256,35 +256,12 @@ static void wrong_triggers_point_at_the_column(void **state)
     refused(LINE_3("{every: 5m, expires: ^5m, run: [x]}"), "goes with `at`");
 }
 
-static void the_habits_of_cron_are_a_need_that_older_builds_do_not_pass_over(void **state)
+static void a_trailing_newline_is_removed_from_a_cron_expression(void **state)
 {
     (void)state;
     struct job_set set;
-    read_text(HEAD "  a: {every: 1h, background: keep, run: [x]}\n"
-                   "  b: {every: 1h, privileges: gain, run: [x]}\n",
-              &set);
-    for (size_t i = 0; i < 2; i++) {
-        assert_int_equal(set.jobs[i].definition.need_count, 1);
-        assert_null(definition_find_unmet_need(&set.jobs[i].definition));
-    }
-    job_set_deinit(&set);
-}
-
-// An older node says `denied: needs extended-cron` then, and not that the expression is wrong.
-static void expressions_that_the_first_builds_refuse_are_named_as_a_need(void **state)
-{
-    (void)state;
-    struct job_set set;
-    read_text(HEAD "  a: {cron: \"0 0 13 * +FRI\", run: [x]}\n"
-                   "  b: {every: 1h, blackout: [{cron: \"0 8 * * Monday\", for: 1h}], run: [x]}\n"
-                   "  c: {cron: \"0 0 13 * FRI\\n\", run: [x]}\n",
-              &set);
-    for (size_t i = 0; i < 2; i++) {
-        assert_int_equal(set.jobs[i].definition.need_count, 1);
-        assert_null(definition_find_unmet_need(&set.jobs[i].definition));
-    }
-    assert_string_equal(set.jobs[2].definition.triggers[0].expression, "0 0 13 * FRI");
-    assert_int_equal(set.jobs[2].definition.need_count, 0);
+    read_text(HEAD "  a: {cron: \"0 0 13 * FRI\\n\", run: [x]}\n", &set);
+    assert_string_equal(set.jobs[0].definition.triggers[0].expression, "0 0 13 * FRI");
     job_set_deinit(&set);
 }
 
@@ -629,8 +606,7 @@ int main(void)
         cmocka_unit_test(what_bends_due_times_is_checked),
         cmocka_unit_test(a_star_without_quotes_is_explained),
         cmocka_unit_test(wrong_triggers_point_at_the_column),
-        cmocka_unit_test(the_habits_of_cron_are_a_need_that_older_builds_do_not_pass_over),
-        cmocka_unit_test(expressions_that_the_first_builds_refuse_are_named_as_a_need),
+        cmocka_unit_test(a_trailing_newline_is_removed_from_a_cron_expression),
         cmocka_unit_test(a_job_needs_exactly_one_command),
         cmocka_unit_test(names_hold_no_newline_or_escape),
         cmocka_unit_test(what_is_said_twice_is_refused),

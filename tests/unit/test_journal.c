@@ -305,32 +305,10 @@ static void age_forgets_only_beyond_the_newest(void **state)
     seen_deinit(&seen);
 }
 
-static void an_end_that_an_earlier_build_wrote_is_read(void **state)
-{
-    enum { MARK_ENDED = 2 };
-    struct world *world = *state;
-    const struct seen_key key = key_of("main/a", 0, NOW);
-    const struct frame ended = {.kind = FRAME_ENDED,
-                                .run = run_number(1),
-                                .start = {.cause = FRAME_SCHEDULED, .attempt = 1},
-                                .status = LEDGER_OK};
-    struct buffer mark = {0};
-    assert_int_equal(start(world, 1, &key, 1), 0);
-    buffer_add_u8(&mark, MARK_ENDED);
-    frame_encode(&ended, &mark);
-    assert_int_equal(applog_append(&world->journal.log, bytes_of(mark.data, mark.size - FRAME_USAGE_SIZE)),
-                     0);
-    buffer_deinit(&mark);
-    reopen(world);
-    assert_int_equal(world->left_count, 1);
-    assert_int_equal(world->left[0].frame.status, LEDGER_OK);
-}
-
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(an_end_that_an_earlier_build_wrote_is_read, set_up, tear_down),
         TEST(a_run_without_an_end_is_found_by_the_next_runner),
         TEST(an_end_is_told_again_until_it_is_acknowledged),
         TEST(occurrences_differ_by_each_of_their_parts),

@@ -54,23 +54,11 @@ static void on_n_nodes_none_has_two_parts(void **state)
     }
 }
 
-static void a_part_for_a_node_of_an_earlier_build_goes_nowhere(void **state)
-{
-    (void)state;
-    const struct known_key key = {.target = support_room_meet(room, SUPPORT_NODE + 1, NULL)};
-    const struct job *job = job_in((struct parts){.kind = PARTS_ROLLING});
-    char reason[160];
-    assert_true(goes_to(job, (struct placement_wish){.key = &key}, NULL));
-    placement_explain(&room->jobs, job, &key, reason, sizeof reason);
-    assert_non_null(strstr(reason, "takes no runs from others"));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_ROOM_TEST(a_busy_owner_is_relieved_by_who_has_room_and_has_not_said_no),
         SUPPORT_ROOM_TEST(on_n_nodes_none_has_two_parts),
-        SUPPORT_ROOM_TEST(a_part_for_a_node_of_an_earlier_build_goes_nowhere),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -90,15 +90,18 @@ static void a_damaged_file_is_refused_with_advice(void **state)
     expect_refusal(STORE_CORRUPT, "move it away");
 }
 
-static void a_database_of_a_later_version_is_not_touched(void **state)
+static void a_database_of_another_version_is_refused(void **state)
 {
     (void)state;
-    sqlite3 *connection;
+    static const char *const pragmas[] = {"PRAGMA user_version = 1000", "PRAGMA user_version = 1"};
     support_store_close(fixture);
-    assert_int_equal(sqlite3_open(fixture->path, &connection), SQLITE_OK);
-    assert_int_equal(sqlite3_exec(connection, "PRAGMA user_version = 1000", NULL, NULL, NULL), SQLITE_OK);
-    sqlite3_close(connection);
-    expect_refusal(STORE_NEWER, "newer version");
+    for (size_t i = 0; i < COUNT_OF(pragmas); i++) {
+        sqlite3 *connection;
+        assert_int_equal(sqlite3_open(fixture->path, &connection), SQLITE_OK);
+        assert_int_equal(sqlite3_exec(connection, pragmas[i], NULL, NULL, NULL), SQLITE_OK);
+        sqlite3_close(connection);
+        expect_refusal(STORE_OTHER_VERSION, "another version");
+    }
 }
 
 static void write_stamped(enum effect_write_kind kind, uint8_t number, uint64_t stamp)
@@ -122,21 +125,11 @@ static size_t count_records(void)
     return count;
 }
 
-static void records_from_before_stamps_were_kept_stay_until_they_are_dropped(void **state)
+static void a_record_is_stored_once_and_stays_until_it_is_dropped(void **state)
 {
     (void)state;
-    sqlite3 *connection;
     write_stamped(EFFECT_WRITE_RECORD, 1, 100);
     write_stamped(EFFECT_WRITE_RECORD, 2, 200);
-    support_store_close(fixture);
-    assert_int_equal(sqlite3_open(fixture->path, &connection), SQLITE_OK);
-    assert_int_equal(
-        sqlite3_exec(connection,
-                     "CREATE TABLE old AS SELECT row, id, kind, number, envelope FROM record;"
-                     "DROP TABLE record; ALTER TABLE old RENAME TO record; PRAGMA user_version = 3",
-                     NULL, NULL, NULL),
-        SQLITE_OK);
-    sqlite3_close(connection);
     assert_int_equal(count_records(), 2);
     write_stamped(EFFECT_WRITE_RECORD, 3, 300);
     write_stamped(EFFECT_WRITE_RECORD, 3, 300);
@@ -219,10 +212,10 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
     const struct CMUnitTest tests[] = {
         TEST(a_damaged_file_is_refused_with_advice),
-        TEST(a_database_of_a_later_version_is_not_touched),
+        TEST(a_database_of_another_version_is_refused),
         TEST(two_processes_do_not_share_a_store),
         TEST(the_index_of_the_log_is_no_file),
-        TEST(records_from_before_stamps_were_kept_stay_until_they_are_dropped),
+        TEST(a_record_is_stored_once_and_stays_until_it_is_dropped),
         TEST(a_store_below_no_directory_is_an_error),
         TEST(the_generation_rises_with_every_start),
         TEST(the_generation_survives_the_loss_of_either_place),

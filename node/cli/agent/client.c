@@ -128,12 +128,6 @@ void client_send(struct client *client, const struct control_request *request)
     write_request(client);
 }
 
-void client_send_once(struct client *client, const struct control_request *request)
-{
-    client_send(client, request);
-    client->reconnect_count = RECONNECT_COUNT_MAX;
-}
-
 // Returns false, for whoever has no more to give then.
 static bool end_here(struct client *client, const char *text)
 {

@@ -45,8 +45,6 @@ int client_connect(const char *directory, const char *name, int type, int *ret_s
 void client_close(struct client *client); // safe on a zeroed one
 
 void client_send(struct client *client, const struct control_request *request);
-// The same, but it is not repeated when the agent hangs up, as an older one does on what it does not know.
-void client_send_once(struct client *client, const struct control_request *request);
 // The next reply of this kind, valid until the next call; false at the end. CONTROL_REPLY_END: of any kind.
 bool client_next(struct client *client, enum control_reply_kind kind, struct control_reply *ret_reply);
 // What client_next gave last stays valid until the next client_send.

@@ -118,7 +118,7 @@ void prospect_tell_others(struct prospect *prospect, struct session *session,
         prospect->notice_count > PROSPECT_NOTICE_COUNT_MAX)
         return;
     name_join_job(definition->namespace_name, definition->name, job);
-    client_send_once(&session->client, &(struct control_request){.kind = CONTROL_LOOK, .job = job});
+    client_send(&session->client, &(struct control_request){.kind = CONTROL_LOOK, .job = job});
     while (client_next(&session->client, CONTROL_REPLY_STORY, &reply))
         say(&looking, "%s", reply.is.story.what);
     prospect->waited_ms += session->client.end.exit_status ? PROSPECT_WAIT_MS : clock_now_ms() - begun_ms;

@@ -71,7 +71,7 @@ static int choose_form(const struct restart *restart)
 static int check_versions(const struct restart *restart)
 {
     const char *build = restart->offer.words[SUCCESSION_BUILD];
-    if (offered(restart, SUCCESSION_STORE) > (int)schema_version())
+    if (offered(restart, SUCCESSION_STORE) != (int)schema_version())
         return print_failure(
             "the agent (%s) keeps its records in a way that this program (%s) cannot read; " UNCHANGED
             ": stay with %s, or join anew with this one",
@@ -140,9 +140,6 @@ static void warn(const struct restart *restart)
         print_notice("it was first started as %s; a service goes back to that at the next boot, unless you "
                      "type `%s service install`",
                      first, restart->program);
-    if (offered(restart, SUCCESSION_STORE) < (int)schema_version())
-        print_notice("its records are kept in a newer way now, which %s cannot read",
-                     restart->offer.words[SUCCESSION_BUILD]);
 }
 
 static void print_done(const struct command_line *line, const struct restart *restart, uint64_t took_ms)

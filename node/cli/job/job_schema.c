@@ -546,7 +546,6 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
     if (!job->has_zone && !job->needs_zone) // it looks at no wall clock: the same wherever it was typed
         job->definition.zone = "UTC";
     is_read = is_read && check_whole(&reading, map);
-    definition_note_needs(&job->definition, due_has_extended_expression(&job->definition));
     job->triggers = arena_take(arena, job->definition.trigger_count, sizeof *triggers);
     memcpy(job->triggers, triggers, job->definition.trigger_count * sizeof *triggers);
     job->definition.triggers = job->triggers;

@@ -51,8 +51,7 @@ void api_metrics(struct api *api, uint64_t client, const struct control_request 
         bool is_own = is_self(api, &node->id);
         if (request->local ? !is_own : !is_listed(api, node))
             continue;
-        bool can_tell = is_own || (is_here(fleet_state_of(api->fleet, &node->id)) &&
-                                   fleet_has_queue(api->fleet, &node->id));
+        bool can_tell = is_own || is_here(fleet_state_of(api->fleet, &node->id));
         *APPEND(metering->sources, metering->source_count, metering->source_capacity) =
             (struct answer_source){.node = node->id, .ask_ms = can_tell ? api->self->now_ms : UINT64_MAX};
     }

@@ -37,7 +37,6 @@ struct cron {
     bool is_real_time; // hours: follows the wall clock as it runs
     bool is_spread;    // has an H: another job's name means other times
     bool has_tilde;    // the H is written ~
-    bool is_extended;  // the first builds refuse it: a year, a line's end, @every_minute, ~, +, a long name
 };
 
 // `job_name` ("namespace/name") is what H spreads by; an expression without H is the same for all. Refuses

@@ -44,7 +44,6 @@ struct reading {
     size_t end; // of this field
     const char *job_name;
     struct trigger_error *error;
-    bool has_long_name;
 };
 
 static char peek(const struct reading *reading)
@@ -123,7 +122,6 @@ static bool read_name(struct reading *reading, int32_t *ret)
         return refuse(reading, start, end,
                       reading->rules->names ? "is not one of the names" : "is not a number");
     reading->at = start + size;
-    reading->has_long_name |= size > NAME_LENGTH;
     *ret = reading->rules->low + name;
     return true;
 }
@@ -360,7 +358,7 @@ bool cron_field_read(enum cron_field_kind kind, const struct cron_field_text *wh
                      struct cron_field *ret, struct trigger_error *ret_error)
 {
     struct reading reading = {kind,       &all_rules[kind], where->text, where->start,
-                              where->end, job_name,         ret_error,   false};
+                              where->end, job_name,         ret_error};
     struct cron_field field = {.has_plus = kind == CRON_FIELD_WEEKDAY && take(&reading, '+')};
     do {
         if (!read_item(&reading, &field))
@@ -368,7 +366,6 @@ bool cron_field_read(enum cron_field_kind kind, const struct cron_field_text *wh
     } while (take(&reading, ','));
     if (reading.at < reading.end)
         return refuse_rest(&reading, &field);
-    field.has_long_name = reading.has_long_name;
     *ret = field;
     return true;
 }

@@ -49,7 +49,6 @@ struct cron_field {
     bool is_stepped_spread; // has an H/n over all values: a shifted */n
     bool has_tilde;
     bool has_plus;
-    bool has_long_name; // of more than three letters
 };
 
 bool cron_field_read(enum cron_field_kind kind, const struct cron_field_text *where, const char *job_name,

@@ -56,7 +56,6 @@ static struct cron cron_of(const struct cron_field *fields)
     for (size_t i = 0; i < CRON_FIELD_COUNT; i++) {
         cron.is_spread |= fields[i].is_spread;
         cron.has_tilde |= fields[i].has_tilde;
-        cron.is_extended |= fields[i].has_tilde || fields[i].has_plus || fields[i].has_long_name;
     }
     return cron;
 }
@@ -124,7 +123,6 @@ static bool parse_fields(const char *text, const char *job_name, struct cron *re
     struct cron cron = cron_of(fields);
     if (!cron_days_come(&cron.days))
         return refuse_never(&cron.days, spans[CRON_FIELD_DAY - skipped].start + 1, ret_error);
-    cron.is_extended |= count > YEAR_INDEX;
     *ret = cron;
     return true;
 }
@@ -137,17 +135,10 @@ static bool is_word(const char *text, size_t size, const char *word)
 static bool parse_name(const char *text, size_t start, struct cron *ret, struct trigger_error *ret_error)
 {
     static const char *const names[][2] = {
-        {"@YEARLY", "0 0 1 1 *"},
-        {"@ANNUALLY", "0 0 1 1 *"},
-        {"@MONTHLY", "0 0 1 * *"},
-        {"@WEEKLY", "0 0 * * 0"},
-        {"@DAILY", "0 0 * * *"},
-        {"@MIDNIGHT", "0 0 * * *"},
-        {"@HOURLY", "0 * * * *"},
-        // With a year, for they came with it (is_extended).
-        {"@EVERY_MINUTE", "0 * * * * * *"},
-        {"@MINUTELY", "0 * * * * * *"},
-        {"@EVERY_SECOND", "* * * * * * *"},
+        {"@YEARLY", "0 0 1 1 *"},         {"@ANNUALLY", "0 0 1 1 *"},     {"@MONTHLY", "0 0 1 * *"},
+        {"@WEEKLY", "0 0 * * 0"},         {"@DAILY", "0 0 * * *"},        {"@MIDNIGHT", "0 0 * * *"},
+        {"@HOURLY", "0 * * * *"},         {"@EVERY_MINUTE", "* * * * *"}, {"@MINUTELY", "* * * * *"},
+        {"@EVERY_SECOND", "* * * * * *"},
     };
     const char *name = text + start;
     size_t size = ascii_trimmed_size(name);
@@ -179,9 +170,6 @@ bool cron_parse(const char *text, const char *job_name, struct cron *ret, struct
         return trigger_error_set(ret_error, start + 1,
                                  "a time zone does not belong into the expression; give it as --zone "
                                  "(zone: in a job file)");
-    if (text[start] == '@' ? !parse_name(text, start, ret, ret_error)
-                           : !parse_fields(text, job_name, ret, ret_error))
-        return false;
-    ret->is_extended |= strpbrk(text, "\r\n") != NULL;
-    return true;
+    return text[start] == '@' ? parse_name(text, start, ret, ret_error)
+                              : parse_fields(text, job_name, ret, ret_error);
 }

@@ -52,23 +52,6 @@ bool due_needs_zone(const struct definition *definition)
     return needs;
 }
 
-static bool is_extended(const char *expression)
-{
-    struct cron cron;
-    struct trigger_error error;
-    return expression && cron_parse(expression, "", &cron, &error) && cron.is_extended;
-}
-
-bool due_has_extended_expression(const struct definition *definition)
-{
-    bool has = false;
-    for (size_t i = 0; i < definition->trigger_count; i++)
-        has |= is_extended(definition->triggers[i].expression);
-    for (size_t i = 0; i < definition->blackout_count; i++)
-        has |= is_extended(definition->blackouts[i].expression);
-    return has;
-}
-
 static int compile(const struct definition *definition, const struct definition_trigger *trigger,
                    const struct zone *zone, struct trigger **ret, struct trigger_error *ret_error)
 {

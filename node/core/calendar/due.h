@@ -38,9 +38,6 @@ bool due_needs_clock(const struct definition_trigger *trigger);
 // blackout keeps to it.
 bool due_needs_zone(const struct definition *definition);
 
-// Has it an expression, of a trigger or a blackout, that the first builds refuse (cron.h)?
-bool due_has_extended_expression(const struct definition *definition);
-
 // The first due time strictly after `after_ms`; false: there is none any more.
 bool due_next(const struct due *due, int64_t after_ms, int64_t *ret_due_ms);
 bool due_is(const struct due *due, int64_t due_ms);

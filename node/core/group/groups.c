@@ -49,19 +49,12 @@ static bool is_self(const struct groups *groups, const struct node_id *id)
     return node_id_equal(id, &groups->net->self->id);
 }
 
-static bool understands(const struct groups *groups, const struct node_id *id)
-{
-    const struct members_node *member = gossip_find(groups->net->fleet->gossip, id);
-    return is_self(groups, id) || (member && member->knows_groups);
-}
-
-// Of one that is not heard yet nobody knows what build it has now.
 static void add_to_view(const struct groups *groups, const struct directory_node *node,
                         struct groups_view *view)
 {
     const struct fleet *fleet = groups->net->fleet;
     bool is_counted = fleet_is_counted(fleet, &node->id);
-    if (is_counted ? !understands(groups, &node->id) : fleet_is_gone(fleet, &node->id))
+    if (!is_counted && fleet_is_gone(fleet, &node->id))
         return;
     *APPEND(view->members, view->member_count, view->member_capacity) = node->id;
     if (!is_counted)
@@ -146,8 +139,6 @@ static void send_list(struct groups *groups, const struct node_id *to, enum mess
                       const struct permit_list *list)
 {
     struct buffer body = {0};
-    if (!understands(groups, to))
-        return;
     permit_list_encode(list, &body);
     (void)links_send(groups->net, to, type, buffer_view(&body)); // what is lost is said again
     buffer_deinit(&body);

@@ -1,7 +1,7 @@
 // groups.h - named limits across the fleet: at most so many runs of the jobs of a group at a time.
 //
 // A group is a semaphore without a lease. Its owner is the first by rendezvous hashing of its name, among the
-// members that are counted and whose build knows groups; it keeps a book (book.h). The node on which an
+// members that are counted; it keeps a book (book.h). The node on which an
 // attempt is to run asks it for a permit, and holds that until the run has ended (permits.h). Here is who the
 // owner is, and what goes to and fro (proto/permit_list.h). Nothing is on disk: a new owner asks everybody.
 //

@@ -124,9 +124,7 @@ static struct candidate weigh(const struct choice *choice, const struct owner_vi
 static bool is_allowed(const struct choice *choice, const struct node_id *id)
 {
     const struct known_key *key = choice->wish->key;
-    if (node_id_equal(id, &choice->jobs->self->id)
-            ? choice->wish->is_relief
-            : !choice->can_travel || !fleet_has_queue(choice->jobs->fleet, id))
+    if (node_id_equal(id, &choice->jobs->self->id) ? choice->wish->is_relief : !choice->can_travel)
         return false;
     return is_pinned(key) ? node_id_equal(id, &key->target) : placement_is_ordered(choice->jobs, key, id);
 }
@@ -192,8 +190,7 @@ void placement_explain(const struct jobs *jobs, const struct job *job, const str
         return;
     }
     snprintf(out, size, "%.63s %s", fleet_node_name(jobs->fleet, node),
-             !fleet_is_counted(jobs->fleet, node)  ? "is away"
-             : !fleet_may_own(jobs->fleet, node)   ? "takes no work"
-             : !fleet_has_queue(jobs->fleet, node) ? "runs a version that takes no runs from others"
-                                                   : "may not run it");
+             !fleet_is_counted(jobs->fleet, node) ? "is away"
+             : !fleet_may_own(jobs->fleet, node)  ? "takes no work"
+                                                  : "may not run it");
 }

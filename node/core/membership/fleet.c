@@ -26,7 +26,6 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
                                  .slots = fleet->self->slots,
                                  .capacity = fleet->self->capacity,
                                  .takes_work = fleet_takes_work(fleet),
-                                 .knows_groups = true,
                                  .clock_trusted = clock_is_trusted(fleet->self),
                                  .clock_kept = fleet->self->clock.is_synchronised,
                                  .clock_error_ms = clock_error_ms(fleet->self),

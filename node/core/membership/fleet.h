@@ -89,8 +89,6 @@ bool fleet_trusts_clock(const struct fleet *fleet, const struct node_id *id, uin
 bool fleet_knows_zone(const struct fleet *fleet, const struct node_id *id, uint32_t tag);
 // What it has for runs, as it told last; NULL: it has told nothing.
 const struct resources *fleet_capacity(const struct fleet *fleet, const struct node_id *id);
-// A build without one takes no runs from others, and does not know that others may have some.
-bool fleet_has_queue(const struct fleet *fleet, const struct node_id *id);
 // Runs it could start at once, as its last ping said: a hint. Of this node, as it is.
 uint8_t fleet_free_slots(const struct fleet *fleet, const struct node_id *id);
 uint64_t fleet_generation(const struct fleet *fleet, const struct node_id *id); // of another; 0: not known

@@ -90,12 +90,6 @@ bool fleet_trusts_clock(const struct fleet *fleet, const struct node_id *id, uin
     return is_trusted && (!error_max_ms || (error_ms != CLOCK_ERROR_UNKNOWN && error_ms <= error_max_ms));
 }
 
-bool fleet_has_queue(const struct fleet *fleet, const struct node_id *id)
-{
-    const struct resources *capacity = fleet_capacity(fleet, id);
-    return capacity && capacity->count;
-}
-
 uint8_t fleet_free_slots(const struct fleet *fleet, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(fleet->gossip, id);

@@ -153,17 +153,6 @@ bool handover_place(struct schedule *schedule, struct job *job, const struct job
 
 // --- a busy owner ---
 
-// A keeper of an older build would take the job without asking the executor.
-static bool keepers_understand(struct schedule *schedule, const struct job *job)
-{
-    struct owner_rank rank;
-    owner_rank(schedule->jobs, job, NULL, 0, &rank);
-    for (size_t i = 0; i < rank.count; i++)
-        if (!fleet_has_queue(schedule->fleet, &rank.nodes[i]))
-            return false;
-    return true;
-}
-
 static bool is_offered(const struct handover *handover, const struct job *job, const struct known_key *key)
 {
     for (size_t i = 0; i < handover->count; i++) {
@@ -183,8 +172,7 @@ static void offer(struct schedule *schedule, struct job *job, const struct jobs_
     struct node_id node;
     if (job->spec.is_per_node || !schedule_is_possible(schedule, job) ||
         jobs_definition(schedule->jobs, job)->when.count ||
-        is_offered(&schedule->handover, job, &pending->key) || !keepers_understand(schedule, job) ||
-        !choose(schedule, job, wish, &node))
+        is_offered(&schedule->handover, job, &pending->key) || !choose(schedule, job, wish, &node))
         return;
     const struct ledger_claim claim = claim_anew(schedule, job, pending, &node);
     struct handover_item *item = add(schedule, HANDOVER_OFFERED, &claim, pending->start_ms);
@@ -339,7 +327,7 @@ static void cancel(struct schedule *schedule, struct job *job, const struct know
 {
     attempt->is_cancelled = true;
     if (node_id_equal(&attempt->executor, &schedule->self->id) ||
-        !fleet_has_queue(schedule->fleet, &attempt->executor))
+        !fleet_capacity(schedule->fleet, &attempt->executor))
         return;
     const struct ledger_claim claim = claim_for(schedule, job, key, attempt);
     struct handover_item *item = find(&schedule->handover, &attempt->run, &job->tenure.epoch);

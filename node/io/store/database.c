@@ -114,7 +114,7 @@ int database_open(struct database *database, const char *path, const struct stor
         outcome = check(database);
     if (!outcome) {
         sqlite3_wal_hook(database->connection, note_log_length, database);
-        outcome = schema_migrate(database);
+        outcome = schema_prepare(database);
     }
     if (outcome)
         database_deinit(database);

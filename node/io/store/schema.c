@@ -7,11 +7,15 @@
 
 static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9, "an index and queries name statuses by their numbers");
 
-static const char *const steps[] = {
+enum { VERSION = 5 };
+
+static const char TABLES[] =
     "CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;"
 
-    "CREATE TABLE record (row INTEGER PRIMARY KEY, id BLOB NOT NULL UNIQUE, kind INTEGER NOT NULL,"
-    " number INTEGER NOT NULL, envelope BLOB NOT NULL);"
+    // The index starts with the stamp. Ids are hashes, so an index on them alone would make each of thousands
+    // of new records dirty a different page.
+    "CREATE TABLE record (row INTEGER PRIMARY KEY, id BLOB NOT NULL, kind INTEGER NOT NULL,"
+    " number INTEGER NOT NULL, stamp INTEGER NOT NULL, envelope BLOB NOT NULL, UNIQUE (stamp, id));"
     "CREATE INDEX record_order ON record (kind, number);"
 
     "CREATE TABLE ledger (row INTEGER PRIMARY KEY, id BLOB NOT NULL UNIQUE, kind INTEGER NOT NULL,"
@@ -27,10 +31,16 @@ static const char *const steps[] = {
     " PRIMARY KEY (ledger, position)) WITHOUT ROWID;"
     "CREATE INDEX item_job ON item (job, last);"
     "CREATE INDEX item_last ON item (last);"
-    "CREATE INDEX item_long ON item (job, last) WHERE last - first > 60000;"
     "CREATE INDEX item_run ON item (run) WHERE run IS NOT NULL;"
     "CREATE INDEX item_cause ON item (cause) WHERE cause IS NOT NULL;"
     "CREATE INDEX item_failed ON item (last) WHERE status BETWEEN 1 AND 8;"
+    "CREATE INDEX item_range ON item (last) WHERE count > 1;"
+    // A covering index: each claim is compared with all long ranges that end after it, and a node can sign
+    // thousands of them.
+    "CREATE INDEX item_long ON item (job, last, first, life, version, trigger, target, cause, kind)"
+    " WHERE last - first > 60000;"
+
+    "CREATE TABLE torn (id BLOB PRIMARY KEY) WITHOUT ROWID;"
 
     "CREATE TABLE cursor (job TEXT NOT NULL, life INTEGER NOT NULL, version INTEGER NOT NULL,"
     " trigger INTEGER NOT NULL, target BLOB NOT NULL, signer BLOB NOT NULL, decided INTEGER NOT NULL,"
@@ -44,52 +54,31 @@ static const char *const steps[] = {
     "CREATE TABLE story (row INTEGER PRIMARY KEY, stamp INTEGER NOT NULL, job TEXT NOT NULL, occurrence BLOB,"
     " node BLOB NOT NULL, what TEXT NOT NULL);"
     "CREATE INDEX story_job ON story (job, stamp);"
-    "CREATE INDEX story_stamp ON story (stamp);",
-
-    "CREATE INDEX item_range ON item (last) WHERE count > 1;",
-
-    "CREATE TABLE torn (id BLOB PRIMARY KEY) WITHOUT ROWID;"
-    // Each claim is held against all long stretches that end after it, and a member can sign a thousand.
-    "DROP INDEX item_long;"
-    "CREATE INDEX item_long ON item (job, last, first, life, version, trigger, target, cause, kind) WHERE "
-    "last - first > 60000;",
-
-    // Ids are hashes: by them alone, each of thousands of new records would dirty a page of its own.
-    "CREATE TABLE stamped (row INTEGER PRIMARY KEY, id BLOB NOT NULL, kind INTEGER NOT NULL,"
-    " number INTEGER NOT NULL, stamp INTEGER NOT NULL, envelope BLOB NOT NULL, UNIQUE (stamp, id));"
-    "INSERT INTO stamped SELECT row, id, kind, number, 0, envelope FROM record;"
-    "DROP TABLE record;"
-    "ALTER TABLE stamped RENAME TO record;"
-    "CREATE INDEX record_order ON record (kind, number);",
-};
+    "CREATE INDEX story_stamp ON story (stamp);";
 
 size_t schema_version(void)
 {
-    return COUNT_OF(steps);
+    return VERSION;
 }
 
-static int take_step(struct database *database, int version)
+static int create_tables(struct database *database)
 {
     char pragma[64];
-    snprintf(pragma, sizeof pragma, "PRAGMA user_version = %d", version + 1);
+    snprintf(pragma, sizeof pragma, "PRAGMA user_version = %d", VERSION);
     int outcome = database_begin(database);
     if (outcome)
         return outcome;
-    outcome = database_execute(database, steps[version]);
+    outcome = database_execute(database, TABLES);
     if (!outcome)
         outcome = database_execute(database, pragma);
     return database_end(database, outcome);
 }
 
-int schema_migrate(struct database *database)
+int schema_prepare(struct database *database)
 {
     int64_t version = 0;
     int outcome = database_number(database, "PRAGMA user_version", NULL, &version);
-    if (outcome)
+    if (outcome || version == VERSION)
         return outcome;
-    if (version < 0 || version > (int)COUNT_OF(steps))
-        return STORE_NEWER;
-    for (; version < (int)COUNT_OF(steps) && !outcome; version++)
-        outcome = take_step(database, (int)version);
-    return outcome;
+    return version == 0 ? create_tables(database) : STORE_OTHER_VERSION;
 }

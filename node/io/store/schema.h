@@ -1,7 +1,7 @@
-// schema.h - the tables of the database, and how an older one becomes a newer one.
+// schema.h - the tables of the database.
 //
-// PRAGMA user_version counts the steps taken. A step is never edited once released: a change of the
-// tables is a new step at the end. A database with more steps than this build knows is not touched.
+// PRAGMA user_version holds the schema version. A database with another version is refused and left
+// unchanged.
 //
 //   record   signed records of kinds 01-23, whole
 //   ledger   signed records of kinds 40-45, whole (45 packed by zstd: `size` is then the unpacked size)
@@ -18,9 +18,10 @@
 
 struct database;
 
-size_t schema_version(void); // how many steps this build knows
+size_t schema_version(void);
 
-// 0, STORE_NEWER, or what database_run returns.
-int schema_migrate(struct database *database) WARN_UNUSED;
+// Creates the tables in an empty database, or checks the version of an existing one. Returns 0,
+// STORE_OTHER_VERSION or an error of database_run.
+int schema_prepare(struct database *database) WARN_UNUSED;
 
 #endif

@@ -77,8 +77,11 @@ void store_explain(int outcome, const char *path, char *out, size_t size)
                  "fetches the table from its peers",
                  path);
         return;
-    case STORE_NEWER:
-        snprintf(out, size, "%s was written by a newer version: install that version or a later one", path);
+    case STORE_OTHER_VERSION:
+        snprintf(out, size,
+                 "%s was written by another version of katydid: install that version, or move the file away "
+                 "to fetch the jobs from other nodes again",
+                 path);
         return;
     case STORE_BUSY:
         snprintf(out, size, "%s is in use by another process: stop it first", path);

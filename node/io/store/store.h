@@ -5,7 +5,7 @@
 // one sync however many wait (group commit), and a query sees every write that was handed over before it.
 // What comes of it is fetched with store_next when store_descriptor is readable.
 //
-// Life: store_open (migrates; no thread yet), the functions of the calling thread, store_start,
+// Life: store_open (no thread yet), the functions of the calling thread, store_start,
 // then write, query, flush and next, at last store_close, which drains.
 //
 // EVENT_STORED comes in the order of tickets and says that every write up to its ticket is settled: on
@@ -32,16 +32,16 @@ struct store_options {
 };
 
 enum {
-    STORE_CORRUPT = 1, // the file is damaged or no database
-    STORE_NEWER,       // written by a later version of katydid
-    STORE_BUSY,        // another process has it open
-    STORE_FULL,        // no room on the disk
-    STORE_FAILED,      // it cannot be opened, read or written
+    STORE_CORRUPT = 1,   // the file is damaged or no database
+    STORE_OTHER_VERSION, // has a schema version that this build cannot read
+    STORE_BUSY,          // another process has it open
+    STORE_FULL,          // no room on the disk
+    STORE_FAILED,        // it cannot be opened, read or written
     STORE_NOT_FOUND,
     STORE_TOO_MUCH, // work for one query
 };
 
-// 0, STORE_CORRUPT, _NEWER, _BUSY, _FULL or _FAILED. Without a file at `path` a new one is made. The
+// 0, STORE_CORRUPT, _OTHER_VERSION, _BUSY, _FULL or _FAILED. Without a file at `path` a new one is made. The
 // ballast lies beside it.
 int store_open(const char *path, const struct store_options *options, struct store **ret_store) WARN_UNUSED;
 // One line for people: what is wrong with the store at `path`, and what to do.

@@ -88,15 +88,9 @@ static bool read_started(struct bytes payload, struct started *ret)
     return frame_decode(reader.rest, &ret->leftover.frame) == 0 && ret->leftover.frame.kind == FRAME_STARTED;
 }
 
-// An earlier build wrote it without its last figures.
 static bool read_ended(struct bytes payload, struct frame *ret)
 {
-    uint8_t padded[sizeof *ret + FRAME_USAGE_SIZE] = {0};
-    size_t size = MIN_OF(payload.size - 1, sizeof *ret);
-    memcpy(padded, payload.data + 1, size);
-    return (!frame_decode(bytes_of(padded, size), ret) ||
-            !frame_decode(bytes_of(padded, size + FRAME_USAGE_SIZE), ret)) &&
-           ret->kind == FRAME_ENDED;
+    return frame_decode(bytes_of(payload.data + 1, payload.size - 1), ret) == 0 && ret->kind == FRAME_ENDED;
 }
 
 static void load_started(struct journal *journal, struct bytes payload)
