@@ -46,6 +46,7 @@ enum message_type {
     MESSAGE_HEALTH_WANT,  // the same layout, of which the names count: tell me that of these
     MESSAGE_WATCH,        // starts, renews or ends a subscription to the receiver's runs
     MESSAGE_WATCH_EVENTS, // list of encoded control replies (proto/control.h) for a subscriber
+    MESSAGE_MEMBERS_WANT, // requests MESSAGE_MEMBERS: u8 is_return_request | u16 count | u64 marks to omit
     // Queries (struct message_query). The first six read the database: see enum effect_query_kind.
     MESSAGE_QUERY_RUNS,
     MESSAGE_QUERY_RUN,

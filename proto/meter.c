@@ -68,6 +68,7 @@ enum meter_class meter_class_of(uint8_t message_type)
     switch (message_type) {
     case MESSAGE_PROBE:
     case MESSAGE_MEMBERS:
+    case MESSAGE_MEMBERS_WANT:
     case MESSAGE_TWIN:
         return METER_MEMBERSHIP;
     case MESSAGE_RECORDS:

@@ -148,18 +148,20 @@ static void of_members_only_those_are_told_that_the_asker_lacks(void **state)
     struct buffer question = {0};
     sync_repair(&room->net, &other, GOSSIP_MEMBERS);
     sync_repair(&room->net, &other, GOSSIP_MEMBERS); // the first has not even left
-    assert_int_equal(support_room_count_said(room, &other, MESSAGE_RECONCILE), 1);
-    const struct bytes said = support_room_last_said(room, &other, MESSAGE_RECONCILE);
+    assert_int_equal(support_room_count_said(room, &other, MESSAGE_MEMBERS_WANT), 1);
+    const struct bytes said = support_room_last_said(room, &other, MESSAGE_MEMBERS_WANT);
     buffer_add(&question, said.data, said.size);
-    assert_true(sync_reconcile(&room->net, &other, buffer_view(&question))); // of one that knows the same
+    assert_true(
+        sync_members_wanted(&room->net, &other, buffer_view(&question))); // of one that knows the same
     assert_int_equal(support_room_last_said(room, &other, MESSAGE_MEMBERS).size, 0);
     const struct node_id third = support_room_meet(room, OTHER + 1, NULL);
     buffer_add_u64(&question, 4711); // and of one more
-    assert_true(sync_reconcile(&room->net, &other, buffer_view(&question)));
+    question.data[1]++;              // the count
+    assert_true(sync_members_wanted(&room->net, &other, buffer_view(&question)));
     assert_int_equal(support_room_last_said(room, &other, MESSAGE_MEMBERS).size,
                      4 + gossip_find(room->fleet.gossip, &third)->record.size);
-    assert_int_equal(support_room_count_said(room, &other, MESSAGE_RECONCILE), 2);
-    assert_false(sync_reconcile(&room->net, &other, bytes_of(question.data, question.size - 1)));
+    assert_int_equal(support_room_count_said(room, &other, MESSAGE_MEMBERS_WANT), 2);
+    assert_false(sync_members_wanted(&room->net, &other, bytes_of(question.data, question.size - 1)));
     buffer_deinit(&question);
 }
 

@@ -124,9 +124,9 @@ static bool detour_heard(struct core *core, const struct node_id *from, struct b
 // What a copy of this node may have that the fleet has not (twin.h).
 static bool is_for_twin(uint8_t type)
 {
-    static const uint8_t types[] = {MESSAGE_KEEP, MESSAGE_RECORDS,    MESSAGE_RECONCILE, MESSAGE_AUTHORITY,
-                                    MESSAGE_WANT, MESSAGE_COMPARE,    MESSAGE_COMPARED,  MESSAGE_OFFER,
-                                    MESSAGE_LACK, MESSAGE_UNSUPPORTED};
+    static const uint8_t types[] = {MESSAGE_KEEP, MESSAGE_RECORDS,     MESSAGE_RECONCILE,   MESSAGE_AUTHORITY,
+                                    MESSAGE_WANT, MESSAGE_COMPARE,     MESSAGE_COMPARED,    MESSAGE_OFFER,
+                                    MESSAGE_LACK, MESSAGE_UNSUPPORTED, MESSAGE_MEMBERS_WANT};
     return memchr(types, type, sizeof types) != NULL;
 }
 
@@ -189,6 +189,8 @@ static bool hand_on(struct core *core, const struct node_id *from, uint8_t type,
         return detour_heard(core, from, body);
     case MESSAGE_MEMBERS:
         return sync_members(&core->net, from, body);
+    case MESSAGE_MEMBERS_WANT:
+        return sync_members_wanted(&core->net, from, body);
     case MESSAGE_TELL:
         return executor_hear(&core->takeovers, from, body);
     case MESSAGE_PERMITS:
@@ -208,7 +210,7 @@ static bool hand_on(struct core *core, const struct node_id *from, uint8_t type,
 static bool is_question(uint8_t type)
 {
     return type == MESSAGE_WANT || type == MESSAGE_AUTHORITY || type == MESSAGE_RECONCILE ||
-           message_is_query(type) || !message_is_known(type);
+           type == MESSAGE_MEMBERS_WANT || message_is_query(type) || !message_is_known(type);
 }
 
 static bool has_to_wait(const struct core *core, const struct link *link, uint8_t type)

@@ -19,8 +19,8 @@
 
 #include <stdlib.h>
 
-// The two of members are questions: {mark u64}* of those that the asker need not be told of. The second one
-// is asked in return.
+// What can be requested from a peer. The two member topics use MESSAGE_MEMBERS_WANT (SYNC_MEMBERS_TOO is the
+// request sent in return); the others are the first byte of MESSAGE_RECONCILE.
 enum sync_topic { SYNC_TABLE = 1, SYNC_DIRECTORY, SYNC_MEMBERS, SYNC_EVENTS, SYNC_MEMBERS_TOO };
 
 enum {
@@ -129,13 +129,15 @@ static bool is_asked(const struct net *net, const struct node_id *node, enum syn
 }
 
 // Frees the body.
-static void send_question(struct net *net, const struct node_id *node, struct buffer *body)
+static void send_question(struct net *net, const struct node_id *node, enum sync_topic topic,
+                          struct buffer *body)
 {
-    send_repair(net, node, MESSAGE_RECONCILE, body);
+    const bool is_members = topic == SYNC_MEMBERS || topic == SYNC_MEMBERS_TOO;
+    send_repair(net, node, is_members ? MESSAGE_MEMBERS_WANT : MESSAGE_RECONCILE, body);
     struct link *link = links_find_node(net, node);
     if (link)
-        link->topics |= 1u << body->data[0];
-    if (link && body->data[0] == SYNC_MEMBERS)
+        link->topics |= 1u << topic;
+    if (link && topic == SYNC_MEMBERS)
         link->asked_ms = net->self->now_ms;
     buffer_deinit(body);
 }
@@ -148,7 +150,7 @@ static void start(struct net *net, const struct node_id *node, enum sync_topic t
     struct reconcile_view view = view_of(net, topic);
     buffer_add_u8(&body, (uint8_t)topic);
     reconcile_start(&view, random_u64(&net->self->random), &body);
-    send_question(net, node, &body);
+    send_question(net, node, topic, &body);
 }
 
 // Who left is told of as well: nobody else could tell a newcomer. Of the dead each node judges for itself.
@@ -178,11 +180,13 @@ static void ask_members(struct net *net, const struct node_id *node, enum sync_t
     struct buffer body = {0};
     if (is_asked(net, node, topic))
         return;
-    buffer_add_u8(&body, (uint8_t)topic);
+    buffer_add_u8(&body, topic == SYNC_MEMBERS_TOO);
+    buffer_add_u16(&body, 0); // the count, stored below
     for (size_t i = 0; i < members->count && body.size < SYNC_MARKS_BYTES; i++)
         if (is_settled(members->nodes[i]))
             buffer_add_u64(&body, mark_of(members->nodes[i]));
-    send_question(net, node, &body);
+    bytes_store(body.size / sizeof(uint64_t), body.data + 1, 2);
+    send_question(net, node, topic, &body);
 }
 
 static int compare_marks(const void *left, const void *right)
@@ -227,17 +231,18 @@ static size_t send_members(struct net *net, const struct node_id *to, const uint
     return shared_count;
 }
 
-static bool answer_members(struct net *net, const struct node_id *from, enum sync_topic topic,
-                           struct reader *reader)
+bool sync_members_wanted(struct net *net, const struct node_id *from, struct bytes body)
 {
-    size_t count = reader->rest.size / sizeof(uint64_t);
-    if (reader->rest.size % sizeof(uint64_t))
+    struct reader reader = {.rest = body};
+    const bool is_return_request = reader_u8(&reader) != 0;
+    const size_t count = reader_u16(&reader);
+    if (reader.failed || count > reader.rest.size / sizeof(uint64_t))
         return false;
     uint64_t *marks = base_alloc(count + 1, sizeof *marks);
     for (size_t i = 0; i < count; i++)
-        marks[i] = reader_u64(reader);
+        marks[i] = reader_u64(&reader);
     qsort(marks, count, sizeof *marks, compare_marks);
-    if (send_members(net, from, marks, count) < count && topic == SYNC_MEMBERS)
+    if (send_members(net, from, marks, count) < count && !is_return_request)
         ask_members(net, from, SYNC_MEMBERS_TOO);
     free(marks);
     return true;
@@ -318,8 +323,6 @@ bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes bo
     struct record_queue lacks = {0};
     reader_init(&reader, body);
     uint8_t topic = reader_u8(&reader);
-    if (topic == SYNC_MEMBERS || topic == SYNC_MEMBERS_TOO)
-        return answer_members(net, from, (enum sync_topic)topic, &reader);
     if (reader.failed || (topic != SYNC_TABLE && topic != SYNC_DIRECTORY && topic != SYNC_EVENTS))
         return false;
     if (topic == SYNC_TABLE && is_fed(net) && !node_id_equal(from, &net->sync.feeder))

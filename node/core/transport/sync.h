@@ -67,6 +67,7 @@ void sync_member_record(struct net *net, struct bytes envelope, const struct nod
 bool sync_wanted(struct net *net, const struct node_id *from, struct bytes body);
 bool sync_authority_asked(struct net *net, const struct node_id *from, struct bytes body);
 bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes body);
+bool sync_members_wanted(struct net *net, const struct node_id *from, struct bytes body);
 bool sync_members(struct net *net, const struct node_id *from, struct bytes body);
 
 #endif
