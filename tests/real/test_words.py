@@ -189,18 +189,6 @@ class Words(story.Story):
             noted("there is no user nobody2 on two", "--user", "nobody2", "--directory", "/")
             noted("the job's user may not run", "--user", "nobody", "--", os.path.join(two.directory, "runner", "guess"))
 
-    def test_an_owner_that_is_too_old_is_named_elsewhere(self):
-        one = self.fleet.first_node()
-        two = self.fleet.join("two", one, start=False)
-        with open(fleet.BINARY, "rb") as ours, open(self.script("older", ""), "wb") as older:
-            older.write(ours.read().replace(b"node-choice\0", b"none-of-use\0"))
-        two.command = lambda *arguments: [*two.prefix, self.fleet.path("older"), "--dir", two.directory, *arguments]
-        two.start()
-        one.add("job", "--every", "1w", "--not-node", "one", "--", "true")
-        said = "denied: it needs node-choice, and two is too old"
-        fleet.wait_until(lambda: said in one.run("status", status=None).stdout, 60, "status says it")
-        fleet.wait_until(lambda: said in one.run("jobs").stdout, 60, "jobs says it")
-
     def test_screens_fit_and_begin_with_what_went_wrong(self):
         one = self.fleet.first_node()
         two = self.fleet.join("a-second", one)

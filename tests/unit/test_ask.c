@@ -4,6 +4,7 @@
 #include "node/core/intake/ask.h"
 #include "node/core/intake/intake.h"
 #include "proto/arena.h"
+#include "tests/unit/support_client.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -176,13 +177,19 @@ static void a_job_that_never_was_has_no_history(void **state)
 
 // --- another node asks ---
 
-static void is_asked(enum message_type type)
+static void is_asked_about(enum message_type type, const char *job)
 {
-    const struct message_query ask = {.type = type, .number = 5, .job = "main/backup", .limit = 10};
+    struct message_query query = {.type = type, .number = 5, .limit = 10};
     struct buffer body = {0};
-    message_query_encode(&ask, &body);
+    strcpy(query.job, job);
+    message_query_encode(&query, &body);
     assert_true(ask_received(&room->intake, &other, type, buffer_view(&body)));
     buffer_deinit(&body);
+}
+
+static void is_asked(enum message_type type)
+{
+    is_asked_about(type, "main/backup");
 }
 
 static struct message_told last_told(struct arena *arena)
@@ -235,6 +242,32 @@ static void how_a_job_went_last_its_owner_tells(void **state)
     arena_deinit(&arena);
 }
 
+static void an_owner_that_lacks_a_feature_is_named_on_a_node_that_has_it(void **state)
+{
+    (void)state;
+    static const char *const needs[] = {"teleport"};
+    struct definition definition = support_definition("newer");
+    struct arena arena = {0};
+    definition.needs = needs;
+    definition.need_count = 1;
+    support_room_job(room, &definition)->spec.is_denied = true;
+    is_asked_about(MESSAGE_QUERY_STATUS, "main/newer");
+    struct message_told told;
+    assert_int_equal(message_told_decode(support_room_said(room, &other, MESSAGE_TOLD, 0), &arena, &told), 0);
+    assert_int_equal(told.latest_count, 1);
+    assert_non_null(strstr(told.latest[0].trouble, "teleport"));
+    assert_non_null(strstr(told.latest[0].trouble, fleet_node_name(&room->fleet, &room->self.id)));
+
+    // The requester's side: the same report arrives for a job that this node could run.
+    struct job *job = jobs_find(&room->jobs, "main/backup");
+    job->tenure.role = TENURE_NOT_MINE;
+    strcpy(told.latest[0].job, job->name);
+    support_client_ask(room, (struct control_request){.kind = CONTROL_JOBS});
+    api_latest(&room->api, room->answers.items[0]->query, &told.latest[0]);
+    assert_string_equal(api_job_state(&room->api, job).trouble, told.latest[0].trouble);
+    arena_deinit(&arena);
+}
+
 static void one_node_asks_so_much_at_a_time(void **state)
 {
     (void)state;
@@ -259,6 +292,7 @@ int main(void)
         TEST(a_record_with_many_rows_is_told_once),
         TEST(how_a_job_went_last_its_owner_tells),
         TEST(one_node_asks_so_much_at_a_time),
+        TEST(an_owner_that_lacks_a_feature_is_named_on_a_node_that_has_it),
         TEST(an_unsupported_query_ends_at_once_as_incomplete),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
