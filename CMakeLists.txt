@@ -51,7 +51,7 @@ else()
 endif()
 set_source_files_properties(node/io/daemon.c PROPERTIES COMPILE_DEFINITIONS "KATYDID_BUILT_S=${built_s}")
 target_link_libraries(io PUBLIC core PkgConfig::uv PkgConfig::sodium
-    PRIVATE page PkgConfig::sqlite PkgConfig::zstd PkgConfig::jansson "${http_parser}")
+    PRIVATE page PkgConfig::sqlite PkgConfig::zstd PkgConfig::jansson llhttp)
 
 file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS node/cli/*.c)
 add_library(cli STATIC ${cli_sources})

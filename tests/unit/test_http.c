@@ -17,7 +17,7 @@ enum { LARGE_SIZE = HTTP_UNSENT_SIZE_MAX / 2 - 4096, SOCKET_COUNT_MAX = 200 };
 
 static uv_loop_t loop;
 static struct http server;
-static size_t admitted_count, socket_count;
+static size_t admitted_count, socket_count, served_body_size;
 static int sockets[SOCKET_COUNT_MAX];
 
 static bool admit(struct http *http, struct http_client *client, const struct http_request *request)
@@ -35,6 +35,7 @@ static void serve(struct http *http, struct http_client *client, const struct ht
     size_t size = strtoul(request->path + 1, NULL, 10);
     uint8_t *body = base_alloc(size + 1, 1);
     (void)http;
+    served_body_size += request->body.size;
     http_respond(client, &(struct http_head){200, "text/plain", NULL}, bytes_of(body, size));
     free(body);
 }
@@ -182,6 +183,74 @@ static void a_flood_of_connections_pushes_nobody_out_before_it_was_heard(void **
     (void)read_answer(client, "200");
 }
 
+// Sends `requests` in pieces of `piece_size` bytes and returns all that the server sends until it closes.
+static const char *exchange(const char *requests, size_t piece_size)
+{
+    static char text[8 * 1024];
+    const int client = connect_to(&server);
+    size_t size = 0;
+    for (const char *rest = requests; *rest; uv_run(&loop, UV_RUN_NOWAIT)) {
+        const ssize_t sent = send(client, rest, MIN_OF(strlen(rest), piece_size), 0);
+        assert_true(sent > 0);
+        rest += sent;
+    }
+    for (ssize_t got; (got = recv(client, text + size, sizeof text - 1 - size, MSG_DONTWAIT));) {
+        assert_true(got > 0 || errno == EAGAIN);
+        size += (size_t)MAX_OF(got, 0);
+        uv_run(&loop, UV_RUN_NOWAIT);
+    }
+    text[size] = 0;
+    return text;
+}
+
+static size_t count_occurrences(const char *text, const char *part)
+{
+    size_t count = 0;
+    for (; (text = strstr(text, part)); text++)
+        count++;
+    return count;
+}
+
+#define H2C "Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABk\r\n"
+
+static void an_upgrade_request_is_answered_and_the_connection_is_kept(void **state)
+{
+    static const char requests[] =
+        "GET /0 HTTP/1.1\r\n" H2C "\r\n"
+        "POST /0 HTTP/1.1\r\nAuthorization: yes\r\n" H2C "Content-Length: 5\r\n\r\nhello"
+        "GET /0 HTTP/1.1\r\nEmpty:\r\nConnection: close\r\n\r\n";
+    static const size_t piece_sizes[] = {sizeof requests, 7, 1};
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(piece_sizes); i++) {
+        served_body_size = 0;
+        assert_int_equal(count_occurrences(exchange(requests, piece_sizes[i]), "HTTP/1.1 200 OK\r\n"), 3);
+        assert_int_equal(served_body_size, 5);
+    }
+}
+
+// Only what both llhttp 8.1 and 9 reject.
+static void a_malformed_request_gets_one_400_response(void **state)
+{
+    static const char *const requests[] = {
+        "GET /0 HTTP/1.1\nHost: localhost\n\n",
+        "GET /\xc3\xa4 HTTP/1.1\r\n\r\n",
+        "GET /0 HTTP/1.2\r\n\r\n",
+        "GET /0 HTTP/1.1\r\nA Name: x\r\n\r\n",
+        "GET /0 HTTP/1.1\r\nHost : x\r\n\r\n",
+        "GET /0 HTTP/1.1\r\nContent-Length : 0\r\n\r\n",
+        "GET /0 HTTP/1.1\r\nA: b\rXHost: x\r\n\r\n",
+        "POST /0 HTTP/1.1\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n",
+        "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(requests); i++) {
+        const char *response = exchange(requests[i], SIZE_MAX);
+        if (strstr(response, "HTTP/1.1 400 Bad Request\r\n") != response ||
+            count_occurrences(response, "\r\n\r\n") != 1)
+            fail_msg("request %zu was answered with: %s", i, response);
+    }
+}
+
 // The agent's end is kept open, and says nothing.
 static int connect_to_silence(void *count)
 {
@@ -246,6 +315,8 @@ int main(void)
         TEST(bodies_have_so_much_room_together),
         TEST(heads_that_do_not_end_have_so_much_room_together),
         TEST(a_flood_of_connections_pushes_nobody_out_before_it_was_heard),
+        TEST(an_upgrade_request_is_answered_and_the_connection_is_kept),
+        TEST(a_malformed_request_gets_one_400_response),
         TEST(who_asks_and_hangs_up_gets_no_more_work_out_of_the_agent),
         cmocka_unit_test(of_an_agent_that_tells_on_and_on_no_more_is_kept_than_a_fleet_has),
     };

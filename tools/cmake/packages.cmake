@@ -21,8 +21,26 @@ library(sqlite sqlite3 libsqlite3.a)
 library(yaml yaml-0.1 libyaml.a)
 library(jansson jansson libjansson.a)
 library(zstd libzstd libzstd.a)
-# It has no file for pkg-config, and is too small to be worth sharing.
-find_library(http_parser NAMES libhttp_parser.a http_parser REQUIRED)
+
+# Debian 13 has llhttp as a library. Debian 12 has only the C sources of version 8; its strict mode is what
+# version 9 always uses.
+pkg_check_modules(llhttp_installed QUIET libllhttp)
+if(llhttp_installed_FOUND)
+    library(llhttp libllhttp libllhttp.a)
+    add_library(llhttp ALIAS PkgConfig::llhttp)
+else()
+    find_path(LLHTTP_SOURCE_DIR llhttp.c PATHS /usr/share/llhttp)
+    find_path(LLHTTP_INCLUDE_DIR llhttp.h PATHS /usr/share/include/llhttp)
+    if(NOT LLHTTP_SOURCE_DIR OR NOT LLHTTP_INCLUDE_DIR)
+        message(FATAL_ERROR "llhttp was not found: install libllhttp-dev (Debian 12: node-llhttp)")
+    endif()
+    add_library(llhttp STATIC ${LLHTTP_SOURCE_DIR}/api.c ${LLHTTP_SOURCE_DIR}/http.c ${LLHTTP_SOURCE_DIR}/llhttp.c)
+    target_include_directories(llhttp SYSTEM PUBLIC ${LLHTTP_INCLUDE_DIR})
+    target_compile_definitions(llhttp PUBLIC LLHTTP_STRICT_MODE=1)
+    target_compile_options(llhttp PRIVATE -fPIE -ffunction-sections -fstack-protector-strong
+        $<$<BOOL:${KATYDID_SANITIZE}>:-fsanitize=address>)
+endif()
+
 if(KATYDID_TESTS)
     pkg_check_modules(cmocka REQUIRED IMPORTED_TARGET cmocka)
 endif()

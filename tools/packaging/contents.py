@@ -18,11 +18,17 @@ LICENCES = {
     "libyaml": ("MIT", ("License",)),
     "jansson": ("MIT", ("LICENSE", "src/memory.c")),
     "libzstd": ("BSD-3-Clause", ("LICENSE",)),
-    "http-parser": ("MIT", ("LICENSE-MIT",)),
+    "node-undici": ("MIT", ("llhttp/LICENSE-MIT",)),
 }
+# Source packages of which only one component is used.
+COMPONENTS = {"node-undici": "llhttp"}
 assert set(LICENCES) == {"musl", *cross.LIBRARIES}
 # These ask nothing of a program that is built with them.
 LIBGCC, KERNEL_HEADERS = "GPL-3.0-or-later WITH GCC-exception-3.1", "GPL-2.0-only WITH Linux-syscall-note"
+
+
+def title_of(name):
+    return f"{COMPONENTS[name]} from {name}" if name in COMPONENTS else name
 
 
 def notice_in(path):
@@ -47,7 +53,7 @@ def libraries_text(work, target):
         parts.append(f"==== {name} {entry['version']}: {entry['license']} ====")
         parts.append(notice_in(work / target.name / "katydid/page/node_modules" / name / "LICENSE"))
     for name, (licence, files) in LICENCES.items():
-        parts.append(f"==== {name} {inputs.find(name).version}: {licence} ====")
+        parts.append(f"==== {title_of(name)} {inputs.find(name).version}: {licence} ====")
         parts += [notice_in(inputs.get(work, name) / file) for file in files]
     return "\n\n".join(parts) + "\n"
 
@@ -65,8 +71,8 @@ def sources_text(target):
 
 def component_of(item, licence):
     purl = f"pkg:deb/debian/{item.name}@{item.version.replace('+', '%2B')}?arch={item.architecture}&distro={inputs.SUITE}"
-    return {"type": "library", "bom-ref": item.name, "name": item.name, "version": item.version, "purl": purl,
-            "licenses": [{"expression": licence}],
+    return {"type": "library", "bom-ref": item.name, "name": title_of(item.name), "version": item.version,
+            "purl": purl, "licenses": [{"expression": licence}],
             "externalReferences": [{"type": "distribution", "url": f"{inputs.ARCHIVE}/{item.path}",
                                     "hashes": [{"alg": "SHA-256", "content": item.digest}]}]}
 

@@ -22,7 +22,8 @@ TARGETS = {target.name: target for target in (
     Target("riscv64", "riscv64-linux-musl", "-march=rv64gc", "riscv", "riscv64", "riscv64"),
     Target("s390x", "s390x-linux-musl", "", "s390", "s390x", "s390x"),  # big-endian, for tools/portability
 )}
-LIBRARIES = ("sqlite3", "libuv1", "libsodium", "protobuf-c", "libyaml", "jansson", "libzstd", "http-parser")
+LIBRARIES = ("sqlite3", "libuv1", "libsodium", "protobuf-c", "libyaml", "jansson", "libzstd", "node-undici")
+LLHTTP_GENERATOR = ("node-llhttp", "node-debug", "node-ms")  # the rest of llhttp is in node-undici
 LIBGCC, KERNEL_HEADERS = "libgcc-14-dev", "linux-libc-dev"
 THREAD_STACK_BYTES = 1 << 20  # musl gives a thread what the binary asks for, else 128 kB
 
@@ -71,10 +72,27 @@ def amalgamate(source, folder):
     shell.run("make", "sqlite3.c", cwd=folder)
 
 
+def llhttp_recipe():
+    """Everything that the generated llhttp sources depend on."""
+    return repr([inputs.find("node-undici"), *(inputs.find(name, "all") for name in LLHTTP_GENERATOR),
+                 shell.digest_of(shell.HERE / "generate_llhttp.cjs")])
+
+
+def generate_llhttp(work, folder):
+    """Writes all C sources and the header of llhttp into the folder."""
+    source = inputs.get(work, "node-undici") / "llhttp"
+    modules = [inputs.get(work, name, "all") / "usr/share/nodejs" for name in LLHTTP_GENERATOR]
+    modules.append(source.parent)  # has the module binary-search, which node-llhttp needs but does not contain
+    shell.run("node", shell.HERE / "generate_llhttp.cjs", source, cwd=folder, NODE_PATH=":".join(map(str, modules)))
+    for file in source.glob("src/native/*.c"):
+        shutil.copy(file, folder)
+
+
 def add_libraries(work, target, sysroot):
     sources = {name: inputs.get(work, name) for name in (*LIBRARIES, "cmocka")}
     shell.make_once(work / "inputs/amalgamation", inputs.find("sqlite3").digest,
                     lambda folder: amalgamate(sources["sqlite3"], folder))
+    shell.make_once(work / "inputs/llhttp", llhttp_recipe(), lambda folder: generate_llhttp(work, folder))
     folder = shell.empty(work / target.name / "libraries")
     shell.run("cmake", "-S", shell.HERE / "libraries", "-B", folder, *options_of(work, target), f"-DINPUTS={work}/inputs",
               f"-DCMAKE_INSTALL_PREFIX={sysroot}/usr", "-DCMAKE_C_FLAGS_MINSIZEREL=-Os -fstack-protector-strong")
@@ -110,7 +128,7 @@ def get_sysroot(work, target):
 
     base = [inputs.find("musl"), inputs.find(KERNEL_HEADERS, "all"), inputs.find(LIBGCC, target.libgcc)]
     shell.make_once(folder, repr([base, versions()["clang"], options_of(work, target)]), make_musl)
-    shell.make_once(folder / "libraries", repr([[inputs.find(name) for name in (*LIBRARIES, "cmocka")],
+    shell.make_once(folder / "libraries", repr([[inputs.find(name) for name in (*LIBRARIES, "cmocka")], llhttp_recipe(),
                                                 shell.digest_of(shell.HERE / "libraries/CMakeLists.txt")]), make_libraries)
     return folder
 

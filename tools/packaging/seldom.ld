@@ -5,7 +5,7 @@ SECTIONS {
         *libpage.a:*(.rodata .rodata.*)
         *libyaml.a:*(.rodata .rodata.*)
         *libjansson.a:*(.rodata .rodata.*)
-        *libhttp_parser.a:*(.rodata .rodata.*)
+        *libllhttp.a:*(.rodata .rodata.*)
         *libio.a:route.*(.rodata .rodata.*)
         *libio.a:openapi.*(.rodata .rodata.*)
         *libzstd.a:*(.rodata .rodata.*)

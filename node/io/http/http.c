@@ -1,11 +1,12 @@
 #include "node/io/http/http.h"
 
-#include <http_parser.h>
+#include <llhttp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/resource.h>
 
+#include "node/io/http/http_status.h"
 #include "node/io/socket.h"
 
 enum { READ_SIZE = 16 * 1024, BACKLOG = 1024, SWEEP_MS = 1000, PARTING_MS = 2000 };
@@ -32,7 +33,7 @@ struct http_client {
     uv_tcp_t tcp;
     uv_write_t write;
     uv_shutdown_t shutdown;
-    http_parser parser;
+    llhttp_t parser;
     enum state state;
     bool is_trusted, is_being_parsed, has_begun, is_in_value, is_whole, stays, is_chunked;
     uint64_t deadline_ms; // READING and PARTING
@@ -213,7 +214,7 @@ static void add_head(struct http_client *client, const struct http_head *head)
     assert(client->state != PARTING);
     client->state = ANSWERING;
     buffer_add_format(out, "HTTP/1.1 %u %s\r\nContent-Type: %s\r\n", head->status,
-                      http_status_str((enum http_status)head->status), head->type);
+                      http_status_phrase(head->status), head->type);
     buffer_add_text(out, COMMON_LINES);
     buffer_add_text(out, head->lines ? head->lines : "");
     buffer_add_text(out, client->stays ? "" : "Connection: close\r\n");
@@ -286,7 +287,7 @@ void http_refuse(struct http_client *client, unsigned status, const char *format
 
 // ---- reading ----
 
-static int add_to_head(http_parser *parser, const char *data, size_t size, bool is_value)
+static int add_to_head(llhttp_t *parser, const char *data, size_t size, bool is_value)
 {
     struct http_client *client = parser->data;
     if (client->is_in_value != is_value)
@@ -300,22 +301,17 @@ static int add_to_head(http_parser *parser, const char *data, size_t size, bool 
     return 0;
 }
 
-// RFC 9112, 5.1: a proxy before this server has to read the same names as it does.
-static int on_name(http_parser *parser, const char *data, size_t size)
+static int on_name(llhttp_t *parser, const char *data, size_t size)
 {
-    if (memchr(data, ' ', size)) {
-        http_refuse(parser->data, 400, "the name of a header may have no space in it or behind it");
-        return -1;
-    }
     return add_to_head(parser, data, size, false);
 }
 
-static int on_value(http_parser *parser, const char *data, size_t size)
+static int on_value(llhttp_t *parser, const char *data, size_t size)
 {
     return add_to_head(parser, data, size, true);
 }
 
-static int on_begin(http_parser *parser)
+static int on_begin(llhttp_t *parser)
 {
     struct http_client *client = parser->data;
     client->is_in_value = true; // the target is kept as one
@@ -349,7 +345,7 @@ static struct http_request request_of(const struct http_client *client, char *pa
     size_t size = strcspn(target, "?");
     memcpy(path, target, size);
     path[size] = 0;
-    return (struct http_request){.method = http_method_str((enum http_method)client->parser.method),
+    return (struct http_request){.method = llhttp_method_name((llhttp_method_t)client->parser.method),
                                  .path = path,
                                  .query = target + size + (target[size] == '?'),
                                  .host = find_header(client, "Host"),
@@ -372,7 +368,7 @@ static void expect_body(struct http_client *client, uint64_t size)
     }
 }
 
-static int on_head(http_parser *parser)
+static int on_head(llhttp_t *parser)
 {
     struct http_client *client = parser->data;
     char path[HTTP_HEAD_SIZE_MAX + 1];
@@ -385,26 +381,26 @@ static int on_head(http_parser *parser)
         http_refuse(client, 411, "a body needs a Content-Length, and no Transfer-Encoding");
     else if (!client->http->admit(client->http, client, &request))
         return -1;
-    else if (parser->flags & F_CONTENTLENGTH)
+    else if (parser->flags & F_CONTENT_LENGTH)
         expect_body(client, parser->content_length);
     return client->state == READING ? 0 : -1;
 }
 
-static int on_body(http_parser *parser, const char *data, size_t size)
+static int on_body(llhttp_t *parser, const char *data, size_t size)
 {
     struct http_client *client = parser->data;
     buffer_add(&client->body, data, size);
     return 0;
 }
 
-static int on_whole(http_parser *parser)
+// Pauses the parser at the end of the request. An Upgrade header is ignored (RFC 9110, section 7.8).
+static int on_whole(llhttp_t *parser)
 {
     struct http_client *client = parser->data;
     client->is_whole = true;
     client->is_chunked = parser->http_major == 1 && parser->http_minor >= 1;
-    client->stays = client->is_chunked && http_should_keep_alive(parser) && !parser->upgrade;
-    http_parser_pause(parser, 1);
-    return 0;
+    client->stays = client->is_chunked && llhttp_should_keep_alive(parser) && parser->method != HTTP_CONNECT;
+    return HPE_PAUSED;
 }
 
 static void serve(struct http_client *client)
@@ -412,37 +408,48 @@ static void serve(struct http_client *client)
     char path[HTTP_HEAD_SIZE_MAX + 1];
     const struct http_request request = request_of(client, path);
     client->state = ANSWERING;
-    http_parser_pause(&client->parser, 0);
     client->http->serve(client->http, client, &request);
     buffer_deinit(&client->head);
     forget_body(client);
 }
 
-// One request at most, and none while the answer before it is not taken.
+// Resuming the paused parser instead would fail with HPE_PAUSED_UPGRADE after a request with an Upgrade
+// header.
+static void begin_request(struct http_client *client)
+{
+    static const llhttp_settings_t SETTINGS = {.on_message_begin = on_begin,
+                                               .on_url = on_value,
+                                               .on_header_field = on_name,
+                                               .on_header_value = on_value,
+                                               .on_headers_complete = on_head,
+                                               .on_body = on_body,
+                                               .on_message_complete = on_whole};
+    llhttp_init(&client->parser, HTTP_REQUEST, &SETTINGS);
+    client->parser.data = client;
+    client->deadline_ms = MIN_OF(client->deadline_ms, now_ms(client) + HTTP_REQUEST_MS);
+    client->has_begun = true;
+}
+
+// Parses at most one request, and none until the previous response has been sent.
 static void parse(struct http_client *client)
 {
-    static const http_parser_settings SETTINGS = {.on_message_begin = on_begin,
-                                                  .on_url = on_value,
-                                                  .on_header_field = on_name,
-                                                  .on_header_value = on_value,
-                                                  .on_headers_complete = on_head,
-                                                  .on_body = on_body,
-                                                  .on_message_complete = on_whole};
     struct buffer *input = &client->input;
+    const char *start = (const char *)input->data;
     if (client->state != READING || !input->size || http_unsent_size(client) || is_dropped(client))
         return;
     if (!client->has_begun)
-        client->deadline_ms = MIN_OF(client->deadline_ms, now_ms(client) + HTTP_REQUEST_MS);
-    client->has_begun = true;
-    buffer_drop_front(input,
-                      http_parser_execute(&client->parser, &SETTINGS, (char *)input->data, input->size));
+        begin_request(client);
+    const llhttp_errno_t error = llhttp_execute(&client->parser, start, input->size);
+    buffer_drop_front(input, client->is_whole ? (size_t)(llhttp_get_error_pos(&client->parser) - start)
+                                              : input->size);
     if (!input->size)
         buffer_deinit(input);
     if (client->is_whole)
         serve(client);
-    else if (client->state == READING && HTTP_PARSER_ERRNO(&client->parser))
-        http_refuse(client, 400, "that is no request of HTTP/1.1: %s",
-                    http_errno_description(HTTP_PARSER_ERRNO(&client->parser)));
+    else if (client->state == READING && error)
+        http_refuse(client, 400,
+                    "invalid HTTP/1.1 request: %s (lines must end in CRLF and URLs must be percent-encoded)",
+                    llhttp_get_error_reason(&client->parser));
 }
 
 static size_t head_room_of(const struct http_client *client)
@@ -533,9 +540,8 @@ static void accept_client(struct http *http)
         .next = http->clients, .http = http, .deadline_ms = uv_now(listener->loop) + HTTP_REQUEST_MS};
     http->clients = client;
     http->client_count++;
-    http_parser_init(&client->parser, HTTP_REQUEST);
     uv_tcp_init(listener->loop, &client->tcp);
-    client->tcp.data = client->parser.data = client;
+    client->tcp.data = client;
     if (uv_accept(listener, stream_of(client)) || uv_read_start(stream_of(client), give_memory, bytes_read))
         http_drop(client);
     else

@@ -8,7 +8,7 @@
 // read only of who was admitted, and only with a Content-Length, so there is one way to tell where a request
 // ends; who takes nothing for HTTP_STALL_MS goes. When all places are taken, the oldest client that nobody
 // trusts makes room; when too much waits to be parsed or sent, such clients go first too, and then who has
-// taken nothing for longest. Parsed by http-parser. RFC 9110 and 9112.
+// taken nothing for longest. Parsed by llhttp. RFC 9110 and 9112.
 #ifndef NODE_IO_HTTP_HTTP_H
 #define NODE_IO_HTTP_HTTP_H
 

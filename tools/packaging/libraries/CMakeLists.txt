@@ -72,7 +72,7 @@ library(zstd libzstd libzstd/lib HEADERS zstd.h zstd_errors.h SOURCES common/*.c
     DEFINES ${slow} DYNAMIC_BMI2=0 HUF_FORCE_DECOMPRESS_X1 ZSTD_FORCE_DECOMPRESS_SEQUENCES_SHORT ZSTD_DISABLE_ASM
         ZSTD_LEGACY_SUPPORT=0 ZSTD_NO_INLINE ZSTD_TRACE=0)
 
-library(http_parser http_parser http-parser HEADERS http_parser.h SOURCES http_parser.c)
+library(llhttp libllhttp llhttp HEADERS llhttp.h SOURCES *.c INCLUDES .)
 
 library(cmocka cmocka cmocka HEADERS include/cmocka.h SOURCES src/cmocka.c INCLUDES include
     DEFINES HAVE_CLOCK_GETTIME HAVE_CLOCK_REALTIME HAVE_GCC_THREAD_LOCAL_STORAGE HAVE_INTTYPES_H HAVE_MALLOC_H

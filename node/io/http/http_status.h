@@ -1,0 +1,11 @@
+// http_status.h - reason phrases for the status codes that the server sends.
+//
+// llhttp_status_name is no substitute: it returns identifiers such as NOT_FOUND and aborts on an unknown
+// code.
+#ifndef NODE_IO_HTTP_HTTP_STATUS_H
+#define NODE_IO_HTTP_HTTP_STATUS_H
+
+// Returns a static string; "" for any other code, which RFC 9112, section 4, allows.
+const char *http_status_phrase(unsigned status);
+
+#endif
