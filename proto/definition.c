@@ -9,7 +9,6 @@ _Static_assert((int)DEFINITION_MALFORMED == (int)CODEC_MALFORMED, "one outcome")
 
 const char *const definition_from_words[] = {"operators", "nodes", "any"};
 const char *const definition_outcomes[] = {"ok", "not-ok", "any"};
-const char *const definition_catch_ups[] = {"last", "none", "all"};
 const char *const definition_file_changes[] = {"create", "change", "remove", "move"};
 const char *const definition_member_changes[] = {"join", "leave", "dead"};
 const char *const definition_subjects[] = {"jobs", "machines"};
@@ -198,21 +197,21 @@ static void definition_check(struct codec *codec, void *out)
     definition_check_environment(codec, definition);
 }
 
-#define SPAN(number, member, most)                  CODEC_NUMBER(number, struct definition, member, 0, most),
-#define SIZE(number, member, most)                  CODEC_COUNTER(number, struct definition, member),
-#define NAME(number, member, most)                  CODEC_NAME_OR_EMPTY(number, struct definition, member),
-#define USER(number, member, most)                  CODEC_WORD(number, struct definition, member),
-#define TEXT(number, member, most)                  CODEC_TEXT_OR_NULL(number, struct definition, member, LIMIT_TEXT_SIZE_MAX),
-#define PATH(number, member, most)                  TEXT(number, member, most)
-#define WORD(number, member, most)                  SPAN(number, member, most)
-#define COUNT(number, member, most)                 SPAN(number, member, most)
-#define LEVEL(number, member, most)                 SPAN(number, member, (most) + 1)
-#define MILLI(number, member, most)                 SPAN(number, member, most)
-#define LIST(number, member, most)                  TEXT(number, member, most)
-#define OPTION_ROW(number, kind, member, most, ...) kind(number, member, most)
+#define SPAN(number, member, most)             CODEC_NUMBER(number, struct definition, member, 0, most),
+#define SIZE(number, member, most)             CODEC_COUNTER(number, struct definition, member),
+#define NAME(number, member, most)             CODEC_NAME_OR_EMPTY(number, struct definition, member),
+#define USER(number, member, most)             CODEC_WORD(number, struct definition, member),
+#define TEXT(number, member, most)             CODEC_TEXT_OR_NULL(number, struct definition, member, LIMIT_TEXT_SIZE_MAX),
+#define PATH(number, member, most)             TEXT(number, member, most)
+#define WORD(number, member, most)             SPAN(number, member, most)
+#define COUNT(number, member, most)            SPAN(number, member, most)
+#define LEVEL(number, member, most)            SPAN(number, member, (most) + 1)
+#define MILLI(number, member, most)            SPAN(number, member, most)
+#define LIST(number, member, most)             TEXT(number, member, most)
+#define OPTION_ROW(number, kind, member, most) kind(number, member, most)
 
 static const struct codec_field FIELDS[] = {
-    DEFINITION_OPTIONS(DEFINITION_NO_MEMBER, OPTION_ROW) // those that are one value
+    DEFINITION_OPTIONS(OPTION_ROW) // those that are one value
     CODEC_NAME(1, struct definition, namespace_name),
     CODEC_NAME(2, struct definition, name),
     CODEC_NUMBER(3, struct definition, life, 1, INT64_MAX),

@@ -47,14 +47,12 @@ enum definition_guarantee { DEFINITION_AT_LEAST_ONCE, DEFINITION_AT_MOST_ONCE };
 enum {
     DEFINITION_FROM_COUNT = 3,
     DEFINITION_OUTCOME_COUNT = 3,
-    DEFINITION_CATCH_UP_COUNT = 3,
     DEFINITION_FILE_CHANGE_COUNT = 4,
     DEFINITION_MEMBER_CHANGE_COUNT = 3,
     DEFINITION_SUBJECT_COUNT = 2,
 };
 extern const char *const definition_from_words[DEFINITION_FROM_COUNT];
 extern const char *const definition_outcomes[DEFINITION_OUTCOME_COUNT];
-extern const char *const definition_catch_ups[DEFINITION_CATCH_UP_COUNT];
 extern const char *const definition_file_changes[DEFINITION_FILE_CHANGE_COUNT];
 extern const char *const definition_member_changes[DEFINITION_MEMBER_CHANGE_COUNT];
 extern const char *const definition_subjects[DEFINITION_SUBJECT_COUNT];
@@ -124,8 +122,7 @@ struct definition_group { // a limit that jobs of one namespace share (node/core
 #define DEFINITION_TEXT_MEMBER(member)               const char *member;
 #define DEFINITION_PATH_MEMBER(member)               const char *member;
 #define DEFINITION_WORD_MEMBER(member)               enum definition_##member member;
-#define DEFINITION_MEMBER(number, kind, member, ...) DEFINITION_##kind##_MEMBER(member)
-#define DEFINITION_NO_MEMBER(...)
+#define DEFINITION_MEMBER(number, kind, member, max) DEFINITION_##kind##_MEMBER(member)
 
 struct definition {
     char namespace_name[NAME_ROOM];
@@ -181,7 +178,7 @@ struct definition {
     uint32_t keep_runs;
 
     // The options that are one value; 0, NULL, "": the default.
-    DEFINITION_OPTIONS(DEFINITION_NO_MEMBER, DEFINITION_MEMBER)
+    DEFINITION_OPTIONS(DEFINITION_MEMBER)
 };
 
 enum {

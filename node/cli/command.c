@@ -3,14 +3,17 @@
 #include <string.h>
 
 #include "node/cli/command_group.h"
+#include "node/cli/output/print.h"
 #include "proto/base.h"
 
 static const struct command_option GLOBAL[] = {
-    {"dir", "DIR", false, "the directory of this node (else $KATYDID_DIR)"},
-    {"json", NULL, false, "print JSON for scripts"},
-    {"keys", "PATH", false, "the directory of your keys (else $KATYDID_KEYS)"},
-    {"operator", "FILE", false, "sign with this operator key"},
-    {"help", NULL, false, "explain this command"},
+    {"dir", "DIR", .help = "the node's data directory",
+     .default_text = "$KATYDID_DIR, or the standard location"},
+    {"json", NULL, .help = "print JSON for scripts"},
+    {"keys", "PATH", .help = "the directory that holds your keys",
+     .default_text = "$KATYDID_KEYS, or under ~/.config/katydid"},
+    {"operator", "FILE", .help = "sign with this operator key"},
+    {"help", NULL, .help = "show help for this command"},
 };
 
 const struct command command_global = {COMMAND_OPTIONS(GLOBAL)};
@@ -48,4 +51,36 @@ const char *command_find_heading(const struct command_table *table, const struct
             return table->groups[i]->heading;
     }
     return NULL;
+}
+
+const struct command_option *command_option_at(const struct command *command, size_t index)
+{
+    if (command && index < command->option_count)
+        return &command->options[index];
+    return command && command->more_options ? command->more_options(index - command->option_count) : NULL;
+}
+
+bool command_option_is_named(const struct command_option *option, struct bytes name)
+{
+    return bytes_equal(name, bytes_of_text(option->name)) ||
+           (option->alias && bytes_equal(name, bytes_of_text(option->alias)));
+}
+
+const struct command_option *command_find_option(const struct command *command, const char *word)
+{
+    const struct command_option *option;
+    if (strncmp(word, "--", 2) != 0)
+        return NULL;
+    for (size_t i = 0; (option = command_option_at(command, i)); i++)
+        if (command_option_is_named(option, bytes_of(word + 2, strcspn(word + 2, "="))))
+            return option;
+    return command == &command_global ? NULL : command_find_option(&command_global, word);
+}
+
+char *command_option_describe(const struct command_option *option)
+{
+    const char *value = option->default_text, *alias = option->alias;
+    return print_new("%s%s%s%s%s%s%s", option->help, value ? " (default: " : "", value ? value : "",
+                     value ? ")" : "", option->is_repeatable ? "; may be repeated" : "",
+                     alias ? "; alias: --" : "", alias ? alias : "");
 }

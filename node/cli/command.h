@@ -1,27 +1,28 @@
-// command.h - the table of commands: what each is called, what it takes, who does it.
+// command.h - the command table: names, arguments, options, help text and handlers.
 //
-// One table feeds the parser (command_line.h), help, completion and usage errors, so they cannot
-// disagree. A command that this build does not do is not in the table.
+// The parser (command_line.h), help, completion, man pages and reference documentation all read this table.
 #ifndef NODE_CLI_COMMAND_H
 #define NODE_CLI_COMMAND_H
 
-#include <stdbool.h>
-#include <stddef.h>
+#include "proto/bytes.h"
 
-enum command_status { // exit status of the process
+enum command_status { // exit code of the process; see `katydid help exit-codes`
     COMMAND_DONE = 0,
-    COMMAND_FAILED = 1, // refused or failed: one line on stderr
+    COMMAND_FAILED = 1,
     COMMAND_USAGE = 2,
-    COMMAND_NO_AGENT = 3, // nobody answers at DIR
+    COMMAND_NO_AGENT = 3,
     COMMAND_NOT_FOUND = 4,
-    COMMAND_PARTIAL = 5, // answered, but not by everybody who may know
+    COMMAND_PARTIAL = 5,
 };
 
 struct command_option {
     const char *name;     // without the dashes
-    const char *argument; // "DUR"; NULL: a switch
+    const char *argument; // "DUR"; NULL for a switch
+    const char *help;     // one line; the members below are optional
+    const char *default_text;
+    const char *alias;   // a second name; commands see only `name`
+    const char *heading; // starts a new group of options in the help
     bool is_repeatable;
-    const char *help;
 };
 
 struct command_line;
@@ -37,8 +38,9 @@ struct command {
     const char *example; // without "katydid "
     const struct command_option *options;
     size_t option_count;
+    const struct command_option *(*more_options)(size_t index); // optional; returns NULL past the last
     int (*run)(const struct command_line *line);
-    const char *details; // lines of at most 80 columns for `katydid help NAME`; NULL: none
+    const char *details; // optional paragraph for `katydid help NAME`
 };
 
 struct command_table {
@@ -55,10 +57,19 @@ int command_main(int argc, char **argv);
 size_t command_count(const struct command_table *table);
 const struct command *command_get(const struct command_table *table, size_t index);
 const struct command *command_find(const struct command_table *table, const char *name);
-// What stands in `katydid help` above this command and those that follow; NULL: nothing.
+// Returns the heading that `katydid help` prints above this command, or NULL.
 const char *command_find_heading(const struct command_table *table, const struct command *command);
 
-// Has nothing but options: those that every command takes, before or after its name.
+// Returns the option at `index`, or NULL past the last. `command` may be NULL.
+const struct command_option *command_option_at(const struct command *command, size_t index);
+bool command_option_is_named(const struct command_option *option, struct bytes name); // by name or alias
+// Finds "--name" or "--name=value" among the options of `command` (may be NULL) and the global ones. Prefixes
+// are not accepted, because a new option could change what a prefix in a script means.
+const struct command_option *command_find_option(const struct command *command, const char *word);
+// Returns the help line with the default and the alias added. The caller frees it.
+char *command_option_describe(const struct command_option *option);
+
+// Holds only options: those that every command accepts, before or after its name.
 extern const struct command command_global;
 
 #endif

@@ -1,104 +1,133 @@
-// The table of commands: machines, keys and the agent.
+// The command table: nodes, keys and the agent.
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
 #include "proto/limits.h"
 
 static const struct command_option INIT[] = {
-    {"name", "NAME", false, "what this node is called (default: the name of the machine)"},
-    {"label", "K=V", true, "a label of this node, for --where"},
-    {"fleet", "NAME", false, "what the fleet is called (default: like the node)"},
-    {"passphrase", NULL, false, "seal your keys with a passphrase"},
-    {"from", "FILE", false,
-     "bring back the fleet of a backup, in the place of the node that made it, or of --name"},
-    {"passphrase-file", "FILE", false, "with --from: its first line opens the backup (else it is asked for)"},
-    {"service", NULL, false, "and run the agent as a service, which starts with the machine"},
+    {"name", "NAME", .help = "the name of this node", .default_text = "the host name"},
+    {"label", "K=V", .help = "give this node a label, which jobs can select with --where",
+     .is_repeatable = true},
+    {"fleet", "NAME", .help = "the name of the fleet", .default_text = "the node name"},
+    {"passphrase", NULL, .help = "encrypt your keys with a passphrase"},
+    {"from", "FILE",
+     .help = "restore a fleet from this backup; this node replaces the one that made the backup, or the "
+             "one given with --name"},
+    {"passphrase-file", "FILE",
+     .help = "with --from: read the backup's passphrase from the first line of this file instead of "
+             "prompting"},
+    {"service", NULL, .help = "also install and start the agent as a system service"},
 };
 
 static const struct command_option AGENT[] = {
-    {"listen", "ADDR:PORT", true, "where to listen (default every address, port 5289)"},
-    {"advertise", "HOST:PORT", true, "where others reach this node (default: the addresses it listens on)"},
-    {"seed", "HOST:PORT", true, "where another node is, for when the others have moved; a name is best"},
-    {"no-beacon", NULL, false, "never call out to the local network when the others are lost"},
-    {"http", "[ADDR:]PORT", false, "serve the page, the API and /metrics; without an address on loopback"},
-    {"http-name", "NAME", true, "a host name under which they are asked for"},
-    {"metered", "IFACE", true, "traffic over this interface costs: jobs with --when unmetered=yes wait"},
-    {"policy", "FILE", false, "what jobs may do here, beside /etc/katydid/policy"},
-    {"group", "NAME", false, "users of this group may read here, and change what their own keys allow"},
-    {"slots", "N", false, "how many runs may go on here at once (default 4 for each core)"},
-    {"resource", "K=V", true,
-     "what it has for runs, like gpu=1; cpu=2 or memory=1G instead of what is found"},
-    {"queue", "DISCIPLINE", false,
-     "the order of waiting runs here, instead of that of the fleet; see help queue"},
+    {"listen", "ADDR:PORT", .help = "the address to listen on", .default_text = "all addresses, port 5289",
+     .is_repeatable = true},
+    {"advertise", "HOST:PORT", .help = "the address at which other nodes can reach this one",
+     .default_text = "the listen addresses", .is_repeatable = true},
+    {"seed", "HOST:PORT",
+     .help = "a node to contact when the known addresses no longer work; a host name is best",
+     .is_repeatable = true},
+    {"no-beacon", NULL, .help = "never search the local network for other nodes when they are unreachable"},
+    {"http", "[ADDR:]PORT",
+     .help = "serve the web page, the HTTP API and /metrics; on loopback unless an address is given"},
+    {"http-name", "NAME", .help = "also accept HTTP requests for this host name", .is_repeatable = true},
+    {"metered", "IFACE",
+     .help = "treat this network interface as metered, so that jobs with --when unmetered=yes wait",
+     .is_repeatable = true},
+    {"policy", "FILE",
+     .help = "a policy file that restricts what jobs may do on this node, in addition to "
+             "/etc/katydid/policy"},
+    {"group", "NAME",
+     .help = "let the users of this Unix group read from this agent and make the changes that their own "
+             "keys allow"},
+    {"slots", "N", .help = "maximum number of concurrent runs on this node",
+     .default_text = "4 per CPU core"},
+    {"resource", "K=V",
+     .help = "a resource that this node offers, like gpu=1; cpu=2 or memory=1G override the detected "
+             "amount",
+     .is_repeatable = true},
+    {"queue", "DISCIPLINE", .help = "the queue discipline of this node; see `katydid help queues`",
+     .default_text = "the fleet's"},
 };
 
 static const struct command_option INVITE[] = {
-    {"label", "K=V", true, "a label the new machine gets, like site=berlin"},
-    {"uses", "N", false, "how many machines it lets in (default 1)"},
-    {"expires", "DUR", false, "how long it can be used (default 24h)"},
-    {"replace", "NODE", false, "the new machine takes the place of this one: name, labels and pinned jobs"},
-    {"list", NULL, false, "make none; show the tokens that still let somebody in"},
-    {"revoke", NULL, false, "make none; take all of those back"},
+    {"label", "K=V", .help = "give the new node this label, like site=berlin", .is_repeatable = true},
+    {"uses", "N", .help = "how many nodes may join with the token", .default_text = "1"},
+    {"expires", "DUR", .help = "how long the token is valid", .default_text = "24h"},
+    {"replace", "NODE",
+     .help = "the new node replaces this one and inherits its name, labels and pinned jobs"},
+    {"list", NULL, .help = "list the tokens that are still valid instead of creating one"},
+    {"revoke", NULL, .help = "revoke all valid tokens instead of creating one"},
 };
 
 static const struct command_option JOIN[] = {
-    {"at", "HOST:PORT", true, "where the inviting node is, if it is no longer where the token says"},
-    {"name", "NAME", false, "what this machine is called (default: its host name)"},
-    {"anew", NULL, false, "give up the node that lived here, its keys and history, and start as a new one"},
-    {"service", NULL, false, "and run the agent as a service, which starts with the machine"},
+    {"at", "HOST:PORT", .help = "the address of the inviting node, if the one in the token is out of date",
+     .is_repeatable = true},
+    {"name", "NAME", .help = "the name of this node", .default_text = "the host name"},
+    {"anew", NULL,
+     .help = "discard the node that is set up here, with its keys and history, and join as a new node"},
+    {"service", NULL, .help = "also install and start the agent as a system service"},
 };
 
 static const struct command_option DRAIN[] = {
-    {"undo", NULL, false, "take work again"},
-    {"now", NULL, false, "do not wait until nothing is owned and nothing runs here"},
+    {"undo", NULL, .help = "accept work again"},
+    {"now", NULL, .help = "return at once instead of waiting until the node owns and runs nothing"},
 };
 
 static const struct command_option CLOCK[] = {
-    {"undo", NULL, false, "trust: vouch no longer"},
+    {"undo", NULL, .help = "with trust: stop trusting the clock"},
 };
 
 static const struct command_option LEAVE[] = {
-    {"erase", NULL, false, "also delete the directory of this node, keys and history included"},
+    {"erase", NULL, .help = "also delete the node's data directory, including its keys and history"},
 };
 
 static const struct command_option STATUS[] = {
-    {"node", NULL, false, "also all about this node: version, addresses, clock, disk"},
+    {"node", NULL, .help = "also show details of this node: version, addresses, clock and disk"},
 };
 
 static const struct command_option DOCTOR[] = {
-    {"since", "TIME", false, "what was due since then, like 7d or yesterday 12:00 (default 24h)"},
+    {"since", "TIME", .help = "examine runs that were due since this time, like 7d or yesterday 12:00",
+     .default_text = "24h"},
 };
 
 static const struct command_option MEMBERS[] = {
-    {"all", NULL, false, "also those that left"},
+    {"all", NULL, .help = "include nodes that have left"},
 };
 
 static const struct command_option EXPEL[] = {
-    {"purge", NULL, false, "it may have lied: drop all it ever told of runs, true or not, with their logs"},
+    {"purge", NULL,
+     .help = "also delete all run history and logs that the node reported; use this if it may have been "
+             "compromised"},
 };
 
 static const struct command_option KEY[] = {
-    {"out", "FILE", false, "request: where the new key is written (default among your keys)"},
-    {"passphrase", NULL, false, "request: seal the new key with a passphrase"},
-    {"namespace", "NAME", true, "grant: may touch jobs of this namespace (default all)"},
-    {"action", "ACTION", true, "grant: may define, pause, trigger or invite (default all)"},
-    {"user", "NAME", true, "grant: may let jobs run as this user (default all)"},
-    {"label", "K=V", true, "grant: only for nodes with this label (default all)"},
-    {"expires", "TIME", false, "grant: until then, or never (the default)"},
-    {"adopt", NULL, false, "revoke: sign their jobs as yours, so that they go on"},
-    {"root", "FILE", false, "grant, revoke: the root key (default root.key among your keys)"},
+    {"out", "FILE", .help = "request: where to write the new key", .default_text = "your key directory"},
+    {"passphrase", NULL, .help = "request: encrypt the new key with a passphrase"},
+    {"namespace", "NAME", .help = "grant: allow only jobs in this namespace", .default_text = "all",
+     .is_repeatable = true},
+    {"action", "ACTION", .help = "grant: allow only this action: define, pause, trigger or invite",
+     .default_text = "all", .is_repeatable = true},
+    {"user", "NAME", .help = "grant: allow jobs to run only as this user", .default_text = "all",
+     .is_repeatable = true},
+    {"label", "K=V", .help = "grant: allow only nodes with this label", .default_text = "all",
+     .is_repeatable = true},
+    {"expires", "TIME", .help = "grant: when the permission ends", .default_text = "never"},
+    {"adopt", NULL, .help = "revoke: re-sign the operator's jobs with your key so that they keep running"},
+    {"root", "FILE", .help = "grant, revoke: the root key", .default_text = "root.key in your key directory"},
 };
 
 static const struct command_option BACKUP[] = {
-    {"history", NULL, false, "also what became of each due time, and the output of runs"},
-    {"no-key", NULL, false, "without your operator key; init --from will need one"},
-    {"passphrase-file", "FILE", false, "its first line seals the backup (else it is asked for)"},
+    {"history", NULL, .help = "include run history and output"},
+    {"no-key", NULL, .help = "leave out your operator key; `init --from` will then need one"},
+    {"passphrase-file", "FILE",
+     .help = "read the passphrase from the first line of this file instead of prompting"},
 };
 
 static const struct command COMMANDS[] = {
     {
         .name = "init",
         .arguments = {"", 0, 0},
-        .help = "make a fleet, with this machine as its first node",
+        .help = "create a fleet with this machine as its first node",
         .example = "init --name nas --label role=storage",
         COMMAND_OPTIONS(INIT),
         .run = commands_init,
@@ -106,7 +135,7 @@ static const struct command COMMANDS[] = {
     {
         .name = "agent",
         .arguments = {"", 0, 0},
-        .help = "run the node in the foreground; it logs to stderr",
+        .help = "run the node in the foreground, logging to standard error",
         .example = "agent --listen 192.0.2.7:5289",
         COMMAND_OPTIONS(AGENT),
         .run = commands_agent,
@@ -114,22 +143,28 @@ static const struct command COMMANDS[] = {
     {
         .name = "service",
         .arguments = {"install|remove|show [MANAGER]", 1, 2},
-        .help = "let systemd, openrc or procd start the agent with the machine",
+        .help = "install, remove or show the system service for the agent",
         .example = "service install",
         .run = commands_service,
+        .details =
+            "The service starts the agent at boot. MANAGER is systemd, openrc or procd; by default it is "
+            "detected. Options for the agent go into KATYDID_OPTIONS in /etc/default/katydid.",
     },
     {
         .name = "restart",
         .arguments = {"[-- AGENT-OPTION...]", 0, 0},
         .takes_rest = true,
-        .help = "let this program take the place of the agent; running jobs go on",
+        .help = "restart or upgrade the agent without stopping running jobs",
         .example = "restart",
         .run = commands_restart,
+        .details =
+            "The binary that runs this command replaces the running agent. Options after `--` replace all "
+            "of the agent's current options.",
     },
     {
         .name = "invite",
         .arguments = {"", 0, 0},
-        .help = "print a token that lets a machine into the fleet",
+        .help = "create a token that lets a new node join the fleet",
         .example = "invite --label site=berlin | ssh gw-1 katydid join -",
         COMMAND_OPTIONS(INVITE),
         .run = commands_invite,
@@ -137,15 +172,17 @@ static const struct command COMMANDS[] = {
     {
         .name = "join",
         .arguments = {"-|FILE", 1, 1},
-        .help = "become a member with a token from stdin or a file, before the agent runs",
+        .help = "join a fleet with an invite token",
         .example = "join - --name gw-1",
         COMMAND_OPTIONS(JOIN),
         .run = commands_join,
+        .details = "Reads the token from FILE, or from standard input for -. Run this before you start the "
+                   "agent.",
     },
     {
         .name = "status",
         .arguments = {"", 0, 0},
-        .help = "is all well? exit 1 if something needs a person",
+        .help = "show fleet health; exit with 1 if something needs attention",
         .example = "status",
         COMMAND_OPTIONS(STATUS),
         .run = commands_status,
@@ -153,18 +190,19 @@ static const struct command COMMANDS[] = {
     {
         .name = "doctor",
         .arguments = {"[JOB]", 0, 1},
-        .help = "late? did not fire? failed? log incomplete? the cause, and what to type",
+        .help = "diagnose late, missed or failed runs and suggest fixes",
         .example = "doctor backup --since 7d",
         COMMAND_OPTIONS(DOCTOR),
         .run = commands_doctor,
-        .details = "It looks at the agent, disk, clocks, ports, versions and time zones too, and\n"
-                   "changes nothing. What is marked ! needs a person, and makes it exit with 1;\n"
-                   "what is marked - is over, or was asked for. Ports are tried from this machine.\n",
+        .details =
+            "Also checks for incomplete logs, and checks the agent, disk, clocks, ports, versions and "
+            "time zones. It changes nothing. Findings marked ! need attention and make the command exit "
+            "with 1; findings marked - are resolved or intentional. Ports are tested from this machine.",
     },
     {
         .name = "members",
         .arguments = {"", 0, 0},
-        .help = "who is there",
+        .help = "list the nodes of the fleet",
         .example = "members --json",
         COMMAND_OPTIONS(MEMBERS),
         .run = commands_members,
@@ -172,30 +210,33 @@ static const struct command COMMANDS[] = {
     {
         .name = "rejoin",
         .arguments = {"ADDRESS", 1, 1},
-        .help = "find the lost fleet again: where any of its nodes is now",
+        .help = "reconnect to the fleet through the address of any node",
         .example = "rejoin 192.0.2.7",
         .run = commands_rejoin,
     },
     {
         .name = "drain",
         .arguments = {"", 0, 0},
-        .help = "hand over what this node owns and take no new work; waits until it is done",
+        .help = "move this node's jobs to other nodes and accept no new work",
         .example = "drain",
         COMMAND_OPTIONS(DRAIN),
         .run = commands_drain,
+        .details = "Waits until the node owns no jobs and its runs have finished.",
     },
     {
         .name = "clock",
         .arguments = {"[trust]", 0, 1},
-        .help = "how right the clock of this node is; trust: vouch for it, where no time source is to be had",
+        .help = "show the accuracy of this node's clock, or trust it",
         .example = "clock trust",
         COMMAND_OPTIONS(CLOCK),
         .run = commands_clock,
+        .details = "Use `clock trust` on a machine that has no time source but whose clock you know to be "
+                   "correct.",
     },
     {
         .name = "leave",
         .arguments = {"", 0, 0},
-        .help = "take this node out of the fleet for good; its agent ends",
+        .help = "remove this node from the fleet for good and stop its agent",
         .example = "leave --erase",
         COMMAND_OPTIONS(LEAVE),
         .run = commands_leave,
@@ -203,7 +244,7 @@ static const struct command COMMANDS[] = {
     {
         .name = "expel",
         .arguments = {"NODE", 1, 1},
-        .help = "take a machine that is lost or stolen out of the fleet for good",
+        .help = "remove a lost or stolen node from the fleet for good",
         .example = "expel gw-1",
         COMMAND_OPTIONS(EXPEL),
         .run = commands_expel,
@@ -211,25 +252,31 @@ static const struct command COMMANDS[] = {
     {
         .name = "label",
         .arguments = {"NODE K=V|K-...", 2, LIMIT_LABEL_COUNT_MAX},
-        .help = "give a node labels, or take them away",
+        .help = "add or remove labels on a node",
         .example = "label gw-1 site=berlin spare-",
         .run = commands_label,
+        .details = "K=V sets a label and K- removes it.",
     },
     {
         .name = "key",
         .arguments = {"list|request NAME|grant FILE|revoke NAME", 1, 2},
-        .help = "who may sign what: ask for a key, let somebody in, take it back",
+        .help = "list, request, grant or revoke operator keys",
         .example = "key grant anna.request --namespace lab --action pause --action trigger",
         COMMAND_OPTIONS(KEY),
         .run = commands_key,
+        .details =
+            "A new operator runs `key request NAME`, which creates a key and a request. The holder of the "
+            "root key approves the request with `key grant`, optionally with limits.",
     },
     {
         .name = "backup",
         .arguments = {"[FILE]", 0, 1},
-        .help = "seal jobs, pauses, labels and people in a file, for init --from",
+        .help = "write an encrypted backup of the fleet",
         .example = "backup home.katydid --history",
         COMMAND_OPTIONS(BACKUP),
         .run = commands_backup,
+        .details = "The backup holds jobs, pauses, alert channels, labels, operators and, unless you pass "
+                   "--no-key, your operator key. Restore it with `katydid init --from FILE`.",
     },
 };
 

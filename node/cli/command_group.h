@@ -1,7 +1,7 @@
 // command_group.h - the parts of the table of commands: one file for each heading of `katydid help`.
 //
-// Order is the order of `katydid help`. Help texts hold no quotes of any kind, so that completion scripts can
-// carry them as they are.
+// `katydid help` lists commands in table order. Help lines contain no tab, newline or backslash, because
+// completion passes them to the shell unchanged.
 #ifndef NODE_CLI_COMMAND_GROUP_H
 #define NODE_CLI_COMMAND_GROUP_H
 

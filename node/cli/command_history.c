@@ -1,75 +1,86 @@
-// The table of commands: what ran, what runs and what will.
+// The command table: run history, queues, alerts and upcoming runs.
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
 
 static const struct command_option RUNS[] = {
-    {"zone", "ZONE", false, "the clock of the times (default: the zone of JOB, else of this machine)"},
-    {"since", "TIME", false, "only what was due since then, like 2h or yesterday 12:00"},
-    {"limit", "N", false, "at most so many (default 20)"},
-    {"failed", NULL, false, "only what did not end well"},
-    {"duplicates", NULL, false,
-     "only what ran more than once, with every run, of the last 2000 due times or --limit"},
-    {"long", NULL, false, "also what each waited and used, and by how much its prediction was off"},
+    {"zone", "ZONE", .help = "show and read times in this time zone",
+     .default_text = "the job's zone, otherwise this machine's", .alias = "timezone"},
+    {"since", "TIME", .help = "show only runs that were due since this time, like 2h or yesterday 12:00"},
+    {"limit", "N", .help = "maximum number of rows", .default_text = "20"},
+    {"failed", NULL, .help = "show only runs that did not succeed"},
+    {"duplicates", NULL,
+     .help = "show only due times that ran more than once, with all their runs; searches the last 2000 due "
+             "times, or --limit"},
+    {"long", NULL, .help = "also show waiting time, resource usage and prediction error"},
 };
 
 static const struct command_option QUEUE[] = {
-    {"node", "NODE", true, "only the queue of this node"},
-    {"limit", "N", false, "at most so many runs of a node (default 20)"},
-    {"set", "DISCIPLINE", false,
-     "for the fleet: fifo, priority, sjf, srtf, round-robin or weighted; priority:1m ages by that step, "
-     "round-robin:2s has that slice"},
-    {"root", "FILE", false, "with --set: the root key (default root.key among your keys)"},
+    {"node", "NODE", .help = "show only the queue of this node", .is_repeatable = true},
+    {"limit", "N", .help = "maximum number of runs shown per node", .default_text = "20"},
+    {"set", "DISCIPLINE",
+     .help = "set the fleet's queue discipline: fifo, priority, sjf, srtf, round-robin or weighted; see "
+             "`katydid help queues`"},
+    {"root", "FILE", .help = "with --set: the root key", .default_text = "root.key in your key directory"},
 };
 
 static const struct command_option TOP[] = {
-    {"span", "DUR", false, "how far the timeline looks back (default 1m)"},
+    {"span", "DUR", .help = "how much time the timeline covers", .default_text = "1m"},
 };
 
 static const struct command_option TIMELINE[] = {
-    {"since", "TIME", false, "from then on, like 10m or 02:00 (default: what ran in the last hour)"},
+    {"since", "TIME", .help = "start at this time, like 10m or 02:00",
+     .default_text = "the runs of the last hour"},
 };
 
 static const struct command_option LOGS[] = {
-    {"follow", NULL, false, "go on until the run ends"},
-    {"raw", NULL, false, "the bytes as they are, also those that move the cursor"},
+    {"follow", NULL, .help = "keep printing output until the run ends"},
+    {"raw", NULL, .help = "print the bytes unchanged, including terminal control sequences"},
 };
 
 static const struct command_option WHY[] = {
-    {"zone", "ZONE", false, "the clock of TIME, and of the times shown (default: the zone of the job)"},
-    {"all", NULL, false, "also the bookkeeping: owners, claims, copies"},
+    {"zone", "ZONE", .help = "show and read times in this time zone", .default_text = "the job's zone",
+     .alias = "timezone"},
+    {"all", NULL, .help = "also show internal events: ownership, claims and replication"},
 };
 
 static const struct command_option NEXT[] = {
-    {"zone", "ZONE", false, "EXPR: its time zone (default: of this machine); JOB: show times of this zone"},
-    {"from", "TIME", false, "start here instead of now; a time of the zone, unless it has an offset"},
-    {"count", "N", false, "how many (default 10)"},
+    {"zone", "ZONE",
+     .help = "for an expression: its time zone, by default this machine's; for a job: show times in this "
+             "zone",
+     .alias = "timezone"},
+    {"from", "TIME", .help = "start at this time, which is in the same zone unless it has an offset",
+     .default_text = "now"},
+    {"count", "N", .help = "how many due times to show", .default_text = "10"},
 };
 
 static const struct command_option OWNER[] = {
-    {"without", "NODE", true, "as if this node were not there"},
+    {"without", "NODE", .help = "show the result as if this node were offline", .is_repeatable = true},
 };
 
 static const struct command_option NOTIFY[] = {
-    {"about", "jobs|machines", false, "only of these (default both)"},
-    {"job", "JOB", true, "of jobs only this one; * and ? stand for any, as in night/*"},
-    {"after", "DUR", false, "how long a machine is away, or a job blocked, until it is told (default 10m)"},
-    {"every", "DUR", false, "how often heartbeat:URL beats (default 5m)"},
-    {"where", "K=V", true, "only machines with this label send (default any)"},
-    {"node", "NAME", false, "only this machine sends"},
-    {"no-test", NULL, false, "send no test"},
+    {"about", "jobs|machines", .help = "alert only about jobs or only about nodes", .default_text = "both"},
+    {"job", "JOB", .help = "limit job alerts to this job; * and ? are wildcards, as in night/*",
+     .is_repeatable = true},
+    {"after", "DUR", .help = "how long a node must be offline, or a job blocked, before an alert is sent",
+     .default_text = "10m"},
+    {"every", "DUR", .help = "how often a heartbeat: destination is called", .default_text = "5m"},
+    {"where", "K=V", .help = "send only from nodes that have this label", .default_text = "any node",
+     .is_repeatable = true},
+    {"node", "NAME", .help = "send only from this node"},
+    {"no-test", NULL, .help = "do not send a test message"},
 };
 
 static const struct command_option WEB[] = {
-    {"port", "N", false, "on this port of 127.0.0.1 (default: a free one)"},
-    {"no-browser", NULL, false, "only print the link"},
-    {"token", NULL, false, "serve nothing; print the token of agent --http"},
+    {"port", "N", .help = "listen on this port of 127.0.0.1", .default_text = "any free port"},
+    {"no-browser", NULL, .help = "print the link without opening a browser"},
+    {"token", NULL, .help = "print the access token for `agent --http` and exit"},
 };
 
 static const struct command COMMANDS[] = {
     {
         .name = "runs",
         .arguments = {"[JOB]", 0, 1},
-        .help = "history, one row per due time",
+        .help = "show run history, one row per due time",
         .example = "runs backup --failed --since 7d",
         COMMAND_OPTIONS(RUNS),
         .run = commands_runs,
@@ -77,7 +88,7 @@ static const struct command COMMANDS[] = {
     {
         .name = "queue",
         .arguments = {"", 0, 0},
-        .help = "what runs and what waits on each node, and when it is to start and end",
+        .help = "show running and queued runs, with predicted times",
         .example = "queue --node nas",
         COMMAND_OPTIONS(QUEUE),
         .run = commands_queue,
@@ -85,7 +96,7 @@ static const struct command COMMANDS[] = {
     {
         .name = "top",
         .arguments = {"", 0, 0},
-        .help = "nodes, queues and runs, live; q quits",
+        .help = "show a live view of nodes, queues and runs; q quits",
         .example = "top --span 10m",
         COMMAND_OPTIONS(TOP),
         .run = commands_top,
@@ -93,15 +104,17 @@ static const struct command COMMANDS[] = {
     {
         .name = "web",
         .arguments = {"", 0, 0},
-        .help = "the fleet in your browser, until Ctrl-C; it signs with your key",
+        .help = "open the web page for the fleet in your browser",
         .example = "web",
         COMMAND_OPTIONS(WEB),
         .run = commands_web,
+        .details =
+            "Serves the page until you press Ctrl-C. Changes made on the page are signed with your key.",
     },
     {
         .name = "timeline",
         .arguments = {"", 0, 0},
-        .help = "what ran and waited on which node, as bars over time",
+        .help = "draw a chart of runs and waiting time on each node",
         .example = "timeline --since 10m",
         COMMAND_OPTIONS(TIMELINE),
         .run = commands_timeline,
@@ -109,7 +122,7 @@ static const struct command COMMANDS[] = {
     {
         .name = "logs",
         .arguments = {"RUN|JOB", 1, 1},
-        .help = "what a run wrote; of a job: its last run",
+        .help = "print the output of a run, or of a job's last run",
         .example = "logs backup --follow",
         COMMAND_OPTIONS(LOGS),
         .run = commands_logs,
@@ -117,24 +130,26 @@ static const struct command COMMANDS[] = {
     {
         .name = "why",
         .arguments = {"JOB [TIME]", 1, 2},
-        .help = "what happened to a due time, and why; without a time: the last",
+        .help = "explain what happened to a due time of a job",
         .example = "why backup \"sun 02:30\"",
         COMMAND_OPTIONS(WHY),
         .run = commands_why,
+        .details = "Without TIME, explains the most recent one.",
     },
     {
         .name = "notify",
         .arguments = {"[add NAME TO|test NAME|rm NAME]", 0, 3},
-        .help = "be told when a job fails or a machine is away; TO is a URL, mailto:, smtp://, slack:, "
-                "heartbeat:, exec: or file:",
-        .example = "notify add phone https://ntfy.sh/our-house-x7",
+        .help = "list, add, test or remove alert channels",
+        .example = "notify add phone https://ntfy.sh/my-alerts-x7",
         COMMAND_OPTIONS(NOTIFY),
         .run = commands_notify,
+        .details = "TO is a URL or starts with mailto:, smtp://, slack:, heartbeat:, exec: or file:. See "
+                   "`katydid help alerts`.",
     },
     {
         .name = "next",
         .arguments = {"EXPR|JOB", 1, 1},
-        .help = "the next due times of a cron expression or a job",
+        .help = "show the next due times of a cron expression or a job",
         .example = "next \"30 2 * * sun\" --zone Europe/Berlin --count 3",
         COMMAND_OPTIONS(NEXT),
         .run = commands_next,
@@ -142,11 +157,11 @@ static const struct command COMMANDS[] = {
     {
         .name = "owner",
         .arguments = {"JOB", 1, 1},
-        .help = "which node decides about a job, and who keeps its records",
+        .help = "show which node schedules a job and which store its history",
         .example = "owner backup --without nas",
         COMMAND_OPTIONS(OWNER),
         .run = commands_owner,
     },
 };
 
-const struct command_group command_history = {"What ran, what will", COMMANDS, COUNT_OF(COMMANDS)};
+const struct command_group command_history = {"Runs and monitoring", COMMANDS, COUNT_OF(COMMANDS)};

@@ -1,118 +1,85 @@
-// The table of commands: those that define, change and start jobs.
+// The command table: commands that define, change and start jobs.
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
 #include "node/cli/job/crontab_dialect.h"
-#include "proto/definition_options.h"
-
-#define OPTION(name, argument, is_repeatable, help) {name, argument, is_repeatable, help},
-#define FIELD(number, kind, member, most, key, place, name, argument, help, ...)                             \
-    {name, argument, false, help},
+#include "node/cli/job/job_keys.h"
 
 #define PRINT_RECORDS                                                                                        \
     {                                                                                                        \
-        "print-records", NULL, false, "sign, but only print what POST /v1/records takes"                     \
+        "print-records", NULL,                                                                               \
+            .help = "print the signed records for POST /v1/records instead of sending them"                  \
     }
 
-static const struct command_option ADD[] = {DEFINITION_OPTIONS(OPTION, FIELD)};
-
 static const struct command_option APPLY[] = {
-    {"dry-run", NULL, false, "only show what would change"},
-    {"prune", NULL, false, "also delete jobs of these namespaces that no file has"},
-    {"yes", NULL, false, "with --prune: delete without asking"},
-    {"user", "NAME", false, "with whose rights jobs run that name no user"},
-    {"replaces", "RECORDS", false, "one job, if its record,conflict,... (show --json) are these, or none"},
+    {"dry-run", NULL, .help = "show what would change without changing anything"},
+    {"prune", NULL, .help = "also delete jobs in the files' namespaces that no file defines"},
+    {"yes", NULL, .help = "with --prune: delete without asking"},
+    {"user", "NAME", .help = "the user for jobs that do not name one"},
+    {"replaces", "RECORDS",
+     .help = "apply a single job only if its current record and conflicts have these comma-separated ids "
+             "(see `show --json`); none means that the job must not exist"},
     PRINT_RECORDS,
 };
 
 static const struct command_option CHECK[] = {
-    {"clash", "N", false, "say where more than N jobs are due at one instant (default 5)"},
+    {"clash", "N", .help = "warn when more than N jobs are due at the same instant", .default_text = "5"},
 };
 
 static const struct command_option IMPORT[] = {
-    {"user", "NAME", false, "the crontab or timers of this user, or whose FILE is"},
-    {"system", NULL, false, "/etc/crontab and what lies in /etc/cron.d"},
-    {"user-field", NULL, false, "the lines of FILE name the user in front of the command"},
-    {"node", "NAME", false, "pin the jobs to this node (default: this machine)"},
-    {"anywhere", NULL, false, "pin them to no node"},
-    {"zone", "ZONE", false, "by which time the lines go (default: that of this machine)"},
-    {"dialect", CRONTAB_DIALECT_WORDS, false, "which cron reads them (default: that of this machine)"},
-    {"direct", NULL, false,
-     "systemd: jobs run the commands themselves, also where a sandbox is lost by that"},
-    {"diff", NULL, false, "show instead what became of each line"},
-    {"disable-old", NULL, false, "after apply: comment out the lines whose jobs the fleet has"},
-    {"enable-old", NULL, false, "the way back: cron runs those lines again"},
+    {"user", "NAME",
+     .help = "import this user's crontab or timers; with FILE: the user that the jobs run as"},
+    {"system", NULL, .help = "import /etc/crontab and the files in /etc/cron.d"},
+    {"user-field", NULL, .help = "each line of FILE has a user name before the command"},
+    {"node", "NAME", .help = "pin the jobs to this node", .default_text = "this machine"},
+    {"anywhere", NULL, .help = "do not pin the jobs to a node"},
+    {"zone", "ZONE", .help = "the time zone of the imported schedules",
+     .default_text = "this machine's zone; UTC for kubernetes", .alias = "timezone"},
+    {"dialect", CRONTAB_DIALECT_WORDS, .help = "the cron implementation whose rules apply",
+     .default_text = "the one installed here"},
+    {"direct", NULL,
+     .help = "systemd: run the commands directly instead of through systemctl, even if that loses a "
+             "sandbox"},
+    {"diff", NULL, .help = "print how each line was converted instead of a job file"},
+    {"disable-old", NULL, .help = "after `apply`: comment out the crontab lines that now run as jobs"},
+    {"enable-old", NULL, .help = "undo --disable-old, so that cron runs those lines again"},
 };
 
 static const struct command_option PAUSE[] = {
-    {"until", "TIME", false, "resume by itself then"},
-    {"for", "DUR", false, "resume by itself after this long"},
-    {"note", "TEXT", false, "why"},
+    {"until", "TIME", .help = "resume automatically at this time"},
+    {"for", "DUR", .help = "resume automatically after this long"},
+    {"note", "TEXT", .help = "the reason for the pause"},
     PRINT_RECORDS,
 };
 
 static const struct command_option RESUME[] = {PRINT_RECORDS};
 
 static const struct command_option RUN[] = {
-    {"wait", NULL, false, "wait for the end; exit 0 only if it was ok"},
-    {"on", "NODE", false, "on this node alone, which must match the job"},
-    {"env", "NAME=VALUE", true, "set a variable for this run; needs the right to define the job"},
-    {"within", "DUR", false, "give up when it cannot start within this time (default 10m)"},
-    {"from", "TIME", false, "not now but for each past due time since then, one after another"},
-    {"until", "TIME", false, "with --from: up to then"},
-    {"missing", NULL, false, "with --from: only those that did not end well"},
+    {"wait", NULL, .help = "wait for the run to finish; exit with 0 only if it succeeded"},
+    {"on", "NODE", .help = "run only on this node, which must match the job's placement"},
+    {"env", "NAME=VALUE",
+     .help = "set an environment variable for this run; requires permission to define the job",
+     .is_repeatable = true},
+    {"within", "DUR", .help = "give up if the run cannot start within this time", .default_text = "10m"},
+    {"from", "TIME",
+     .help = "backfill: instead of running now, run once for each past due time since TIME, in order"},
+    {"until", "TIME", .help = "with --from: stop at this time"},
+    {"missing", NULL, .help = "with --from: run only due times that have not succeeded"},
     PRINT_RECORDS,
 };
 
 static const struct command_option SET[] = {
-    {"unset", "OPTION", true, "take it away, like time-limit or cron; one variable: env.NAME"},
-    DEFINITION_OPTIONS(OPTION, FIELD)};
-
-static const char SET_DETAILS[] =
-    "What is not named stays. --cron, --daily, --weekly, --every and --at stand in\n"
-    "place of all the times it had; --env, --where, --when and --demand add to what\n"
-    "there is. What has changed is shown.\n";
-
-static const char APPLY_DETAILS[] =
-    "A job file:\n"
-    "\n"
-    "  katydid: 1\n"
-    "  defaults: {zone: Europe/Berlin, user: ops}    # for each job below\n"
-    "  jobs:\n"
-    "    backup:\n"
-    "      daily: \"02:30\"                            # or cron: \"30 2 * * *\"\n"
-    "      node: nas\n"
-    "      run: [/usr/local/bin/backup, /srv]        # a program and its words\n"
-    "      time_limit: 2h\n"
-    "      retry: {times: 3, delay: 10m}\n"
-    "    sensor:\n"
-    "      every: 5m\n"
-    "      where: {role: sensor}\n"
-    "      spread: all\n"
-    "      shell: read-sensor >> ~/readings          # or a line for /bin/sh\n"
-    "\n"
-    "A job needs one of run and shell, and at least one of cron, daily, weekly,\n"
-    "every, at, event, file, after, boot and member. Its other keys are the options\n"
-    "of `katydid help add`, with _ for -. Options that go together are one map:\n"
-    "\n"
-    "  every: {period, anchor, from}\n"
-    "  event: {name, from, quiet_for, throttle}\n"
-    "  file: {path, match, on, quiet_for, throttle}\n"
-    "  after: {jobs, outcome, wait, match}\n"
-    "  retry: {times, delay, growth, jitter}\n"
-    "  catch_up: {run, within, spread}\n"
-    "  group: {name, limit, per}\n"
-    "  rolling: {batch, canary, wait, max_failures}\n"
-    "\n"
-    "--dst-gap and --dst-overlap are gap and overlap, --shards 4 is spread: shards 4.\n"
-    "Without a zone UTC is meant. `katydid check FILE` says what a file means, and\n"
-    "`katydid export` prints the jobs there are in this form.\n";
+    {"unset", "OPTION", .help = "remove an option, like time-limit or cron, or one entry, like env.NAME",
+     .is_repeatable = true},
+};
 
 static const struct command_option EMIT[] = {
-    {"data", "TEXT", false, "what the job finds in KATYDID_EVENT_DATA, at most 4 KiB"},
-    {"data-file", "FILE", false, "the same, from a file; - behind the name: from standard input"},
-    {"namespace", "NAME", false, "the namespace of the event (default main)"},
-    {"expires", "DUR", false, "how long it may still start a job (default 1h, at most 24h)"},
-    {"as-node", NULL, false, "signed by this node instead of you, for jobs that listen to nodes"},
+    {"data", "TEXT", .help = "data for the job, passed in KATYDID_EVENT_DATA; at most 4 KiB"},
+    {"data-file", "FILE",
+     .help = "read the data from this file; a - after the event name reads standard input"},
+    {"namespace", "NAME", .help = "the namespace of the event", .default_text = "main"},
+    {"expires", "DUR", .help = "how long the event can still start a job; at most 24h", .default_text = "1h"},
+    {"as-node", NULL,
+     .help = "sign with this node's key instead of yours, for jobs with --event-from nodes or any"},
 };
 
 static const struct command COMMANDS[] = {
@@ -120,78 +87,90 @@ static const struct command COMMANDS[] = {
         .name = "add",
         .arguments = {"NAME TRIGGER [OPTION]... -- COMMAND ARG...", 1, 1},
         .takes_rest = true,
-        .help = "define a job",
-        .example = "add backup --daily 02:30 --node nas --time-limit 2h -- /usr/local/bin/backup /srv",
-        COMMAND_OPTIONS(ADD),
+        .help = "create a job",
+        .example = "add backup --daily 02:30 --node nas --timeout 2h -- /usr/local/bin/backup /srv",
+        .more_options = job_keys_option,
         .run = commands_add,
+        .details =
+            "A job needs at least one trigger and a command. DUR is a duration like 90s, 5m or 2h30m. See "
+            "also `katydid help triggers` and `katydid help dependencies`.",
     },
     {
         .name = "apply",
         .arguments = {"FILE...|-", 1, 256},
-        .help = "make the table match YAML job files",
+        .help = "create or update jobs from YAML job files",
         .example = "apply jobs.yaml --dry-run",
         COMMAND_OPTIONS(APPLY),
         .run = commands_apply,
-        .details = APPLY_DETAILS,
+        .details =
+            "All files are validated before anything changes. See `katydid help job-file` for the format.",
     },
     {
         .name = "check",
         .arguments = {"FILE...|-", 1, 256},
-        .help = "explain job files: when jobs run, in words and times; needs no agent, changes nothing",
+        .help = "validate job files and explain when their jobs would run",
         .example = "check jobs.yaml",
         COMMAND_OPTIONS(CHECK),
         .run = commands_check,
+        .details = "Needs no agent and changes nothing.",
     },
     {
         .name = "export",
         .arguments = {"", 0, 0},
-        .help = "print all jobs as YAML",
+        .help = "print all jobs as a YAML job file",
         .example = "export > jobs.yaml",
         .run = commands_export,
     },
     {
         .name = "import",
         .arguments = {"crontab|systemd|anacron|kubernetes [FILE|DIRECTORY|TIMER]", 1, 2},
-        .help = "print a job file made of crontabs or timers, for apply",
+        .help = "convert crontabs, timers or CronJobs to a job file",
         .example = "import crontab --system > cron.yaml",
         COMMAND_OPTIONS(IMPORT),
         .run = commands_import,
+        .details =
+            "Prints the job file for `katydid apply`. Exits with 5 if something could not be converted; "
+            "--diff shows what and why.",
     },
     {
         .name = "set",
         .arguments = {"JOB OPTION... [-- COMMAND ARG...]", 1, 1},
         .takes_rest = true,
-        .help = "change a job, with the options of add",
+        .help = "change a job, using the options of add",
         .example = "set backup --daily 04:00 --time-limit 3h --unset node",
         COMMAND_OPTIONS(SET),
+        .more_options = job_keys_option,
         .run = commands_set,
-        .details = SET_DETAILS,
+        .details =
+            "Settings that you do not name stay as they are. Any of --cron, --daily, --weekly, --every "
+            "and --at replaces all time triggers of the job; --env, --where, --when and --demand add to "
+            "the existing entries. The changes are printed.",
     },
     {
         .name = "edit",
         .arguments = {"JOB", 1, 1},
-        .help = "change a job in your editor",
+        .help = "edit a job in $VISUAL or $EDITOR",
         .example = "edit backup",
         .run = commands_edit,
     },
     {
         .name = "jobs",
         .arguments = {"", 0, 0},
-        .help = "all jobs, those that need you first",
+        .help = "list all jobs, those that need attention first",
         .example = "jobs",
         .run = commands_jobs,
     },
     {
         .name = "show",
         .arguments = {"JOB", 1, 1},
-        .help = "one job: definition, owner, pauses, conflicts",
+        .help = "show a job's definition, owner, pauses and conflicts",
         .example = "show backup",
         .run = commands_show,
     },
     {
         .name = "pause",
         .arguments = {"JOB", 1, 1},
-        .help = "stop starting a job, until it is resumed",
+        .help = "stop scheduling a job until it is resumed",
         .example = "pause backup --until \"mon 08:00\" --note \"disk is being replaced\"",
         COMMAND_OPTIONS(PAUSE),
         .run = commands_pause,
@@ -199,7 +178,7 @@ static const struct command COMMANDS[] = {
     {
         .name = "resume",
         .arguments = {"JOB", 1, 1},
-        .help = "lift the pauses of a job",
+        .help = "resume a paused job or a stopped rollout",
         .example = "resume backup",
         COMMAND_OPTIONS(RESUME),
         .run = commands_resume,
@@ -207,7 +186,7 @@ static const struct command COMMANDS[] = {
     {
         .name = "rm",
         .arguments = {"JOB", 1, 1},
-        .help = "delete a job; its history stays for 30 days",
+        .help = "delete a job; its history is kept for 30 days",
         .example = "rm backup",
         .run = commands_rm,
     },
@@ -215,24 +194,26 @@ static const struct command COMMANDS[] = {
         .name = "run",
         .arguments = {"JOB [OPTION]... [-- ARG...]", 1, 1},
         .takes_rest = true,
-        .help = "run a job now, with other arguments if they follow",
+        .help = "start a manual run of a job",
         .example = "run backup --wait",
         COMMAND_OPTIONS(RUN),
         .run = commands_run,
+        .details = "Arguments after `--` replace the job's own arguments for this run.",
     },
     {
         .name = "emit",
         .arguments = {"NAME [-]", 1, 2},
-        .help = "tell the fleet that something happened; jobs with --event NAME run, each 60 times an hour "
-                "at most",
+        .help = "emit an event, which starts the jobs that listen for it",
         .example = "emit deploy --data v42",
         COMMAND_OPTIONS(EMIT),
         .run = commands_emit,
+        .details = "Jobs listen with --event NAME. Unless a job sets --throttle, events start it at most 60 "
+                   "times an hour.",
     },
     {
         .name = "cancel",
         .arguments = {"RUN|JOB", 1, 1},
-        .help = "end a run, or every run of a job",
+        .help = "stop a run, or all runs of a job",
         .example = "cancel 41aa",
         .run = commands_cancel,
     },

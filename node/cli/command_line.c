@@ -11,26 +11,13 @@ enum {
     OPTION_COUNT_MAX = 128,
 };
 
-struct options {
-    const struct command_option *known[OPTION_COUNT_MAX];
-    size_t count;
-};
-
 struct words { // of argv, read from the left
     const char *const *items;
     size_t count, at;
     bool is_cut; // a `--` was read: what follows is no option
 };
 
-static void add_options(struct options *options, const struct command *command)
-{
-    for (size_t i = 0; command && i < command->option_count; i++) {
-        assert(options->count < OPTION_COUNT_MAX);
-        options->known[options->count++] = &command->options[i];
-    }
-}
-
-int command_line_refuse_command(const struct command_table *table, const char *name)
+static int refuse_command(const struct command_table *table, const char *name)
 {
     const char *names[OPTION_COUNT_MAX];
     for (size_t i = 0; i < command_count(table); i++)
@@ -44,15 +31,28 @@ int command_line_refuse_command(const struct command_table *table, const char *n
     return print_usage("unknown command `%s`; `katydid help` lists them", name);
 }
 
-static int refuse_option(const struct command_line *line, const struct options *options, const char *typed)
+const char *command_line_nearest_option(const struct command *command, const char *typed)
 {
     const char *names[OPTION_COUNT_MAX];
+    size_t count = 0;
+    const struct command_option *option;
+    for (; (option = command_option_at(&command_global, count)); count++)
+        names[count] = option->name;
+    for (size_t i = 0; (option = command_option_at(command, i)); i++) {
+        assert(count + 2 <= OPTION_COUNT_MAX);
+        names[count++] = option->name;
+        if (option->alias)
+            names[count++] = option->alias;
+    }
+    return nearest_find(typed, names, count);
+}
+
+static int refuse_option(const struct command_line *line, const char *typed)
+{
     char bare[TYPO_WORD_SIZE_MAX + 1] = "";
-    for (size_t i = 0; i < options->count; i++)
-        names[i] = options->known[i]->name;
     if (strncmp(typed, "--", 2) == 0)
         strncat(bare, typed + 2, MIN_OF(strcspn(typed + 2, "="), sizeof bare - 1));
-    const char *near = bare[0] ? nearest_find(bare, names, options->count) : NULL;
+    const char *near = bare[0] ? command_line_nearest_option(line->command, bare) : NULL;
     const char *name = line->command ? line->command->name : "";
     if (line->command && line->command->takes_rest &&
         line->argument_count > line->command->arguments.count_max)
@@ -80,29 +80,17 @@ static void take_argument(struct command_line *line, const char *text)
     line->arguments[line->argument_count++] = text;
 }
 
-// Whole names only: a later option would change what a beginning of a name in a script means.
-static const struct command_option *find_option(const struct options *options, const char *word, size_t size)
-{
-    for (size_t i = 0; i < options->count; i++) {
-        const char *name = options->known[i]->name;
-        if (size == strlen(name) + 2 && strncmp(word, "--", 2) == 0 && strncmp(word + 2, name, size - 2) == 0)
-            return options->known[i];
-    }
-    return NULL;
-}
-
 // A value is the next word, whatever it begins with, or what stands behind `=`.
-static int parse_option(struct words *words, const struct options *options, struct command_line *line)
+static int parse_option(struct words *words, struct command_line *line)
 {
     const char *word = words->items[words->at++], *equals = strchr(word, '=');
-    const struct command_option *option =
-        find_option(options, word, equals ? (size_t)(equals - word) : strlen(word));
+    const struct command_option *option = command_find_option(line->command, word);
     if (strcmp(word, "-h") == 0 || strcmp(word, "--help") == 0) {
         line->wants_help = true;
         return 0;
     }
     if (!option || (equals && !option->argument))
-        return refuse_option(line, options, word);
+        return refuse_option(line, word);
     if (!option->argument)
         return take_value(line, option, "");
     if (equals)
@@ -115,16 +103,13 @@ static int parse_option(struct words *words, const struct options *options, stru
 // Up to the command's name where none is known yet, else to the end. `-` alone is a word: standard input.
 static int parse_words(struct words *words, struct command_line *line)
 {
-    struct options options = {0};
-    add_options(&options, &command_global);
-    add_options(&options, line->command);
     while (words->at < words->count && !words->is_cut) {
         const char *word = words->items[words->at];
         if (strcmp(word, "--") == 0) {
             words->is_cut = true;
             words->at++;
         } else if (word[0] == '-' && word[1]) {
-            if (parse_option(words, &options, line))
+            if (parse_option(words, line))
                 return COMMAND_USAGE;
         } else if (line->command) {
             take_argument(line, word);
@@ -189,7 +174,7 @@ int command_line_parse(const struct command_table *table, int argc, char **argv,
     const char *name = words.items[words.at++];
     ret_line->command = command_find(table, name);
     if (!ret_line->command)
-        return command_line_refuse_command(table, name);
+        return refuse_command(table, name);
     if (parse_command(&words, ret_line))
         return COMMAND_USAGE;
     return ret_line->wants_help ? 0 : check_count(ret_line);

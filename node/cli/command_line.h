@@ -44,7 +44,7 @@ const char *command_line_argument(const struct command_line *line, size_t index)
 // A whole number from 1 to `most`, digits only.
 bool command_line_parse_count(const char *text, uint32_t most, uint32_t *ret_count);
 
-// Says that there is no such command, and which may be meant; returns COMMAND_USAGE.
-int command_line_refuse_command(const struct command_table *table, const char *name);
+// Returns the option name or alias that `typed` (without dashes) is probably a mistake for, or NULL.
+const char *command_line_nearest_option(const struct command *command, const char *typed);
 
 #endif

@@ -1,4 +1,4 @@
-// The table of commands: those about the program itself.
+// The command table: version, help and shell completion.
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
 
@@ -6,14 +6,14 @@ static const struct command COMMANDS[] = {
     {
         .name = "version",
         .arguments = {"", 0, 0},
-        .help = "what this program is",
+        .help = "print the version",
         .example = "version",
         .run = commands_version,
     },
     {
         .name = "help",
-        .arguments = {"[COMMAND]", 0, 1},
-        .help = "all commands, or one with its options",
+        .arguments = {"[COMMAND|TOPIC]", 0, 1},
+        .help = "show help for a command or a topic",
         .example = "help add",
         .run = commands_help,
     },
@@ -21,12 +21,12 @@ static const struct command COMMANDS[] = {
         .name = "completion",
         .arguments = {"bash|zsh|fish [-- WORD...]", 1, 1},
         .takes_rest = true,
-        .help = "a script that lets the shell complete katydid commands",
+        .help = "print a tab-completion script for a shell",
         .example = "completion bash > ~/.local/share/bash-completion/completions/katydid",
         .run = commands_completion,
-        .details = "The script asks this command again at each press of the tab key: with the words\n"
-                   "of a line behind --, it prints what the last of them may become.\n",
+        .details = "The script calls this command each time you press Tab. Given the words of a command line "
+                   "after `--`, it prints the completions of the last word.",
     },
 };
 
-const struct command_group command_program = {"This program", COMMANDS, COUNT_OF(COMMANDS)};
+const struct command_group command_program = {"Other commands", COMMANDS, COUNT_OF(COMMANDS)};

@@ -10,6 +10,7 @@
 #include "node/cli/agent/client.h"
 #include "node/cli/agent/place.h"
 #include "node/cli/commands.h"
+#include "node/cli/help_topics.h"
 #include "node/cli/output/print.h"
 #include "proto/base.h"
 #include "proto/name.h"
@@ -60,17 +61,6 @@ struct completion {
 
 // ---- what has been typed; unlike command_line_parse this bears with a line that is not whole ----
 
-static const struct command_option *find_option(const struct command *command, const char *word)
-{
-    const size_t size = strcspn(word + 2, "=");
-    for (size_t i = 0; command && i < command->option_count; i++) {
-        const char *name = command->options[i].name;
-        if (strlen(name) == size && strncmp(word + 2, name, size) == 0)
-            return &command->options[i];
-    }
-    return command == &command_global ? NULL : find_option(&command_global, word);
-}
-
 static void read_value(struct completion *completion, const char *value)
 {
     if (completion->option && strcmp(completion->option->name, "dir") == 0)
@@ -80,7 +70,7 @@ static void read_value(struct completion *completion, const char *value)
 
 static void read_option(struct completion *completion, const char *word)
 {
-    const struct command_option *option = find_option(completion->command, word);
+    const struct command_option *option = command_find_option(completion->command, word);
     completion->option = option && option->argument ? option : NULL;
     if (strchr(word, '='))
         read_value(completion, strchr(word, '=') + 1);
@@ -127,8 +117,9 @@ static void offer_commands(const struct completion *completion)
 
 static void offer_options(const struct completion *completion, const struct command *command)
 {
-    for (size_t i = 0; command && i < command->option_count; i++)
-        offer(completion, print_format("--%s", command->options[i].name).text, command->options[i].help);
+    const struct command_option *option;
+    for (size_t i = 0; (option = command_option_at(command, i)); i++)
+        offer(completion, print_format("--%s", option->name).text, option->help);
     if (command != &command_global)
         offer_options(completion, &command_global);
 }
@@ -179,6 +170,8 @@ static void offer_usage(const struct completion *completion, const char *usage)
             offer_names(completion, CONTROL_MEMBERS);
         else if (strcmp(word.text, "COMMAND") == 0)
             offer_commands(completion);
+        for (size_t i = 0; strcmp(word.text, "TOPIC") == 0 && help_topics[i].name; i++)
+            offer(completion, help_topics[i].name, help_topics[i].summary);
     }
 }
 
@@ -186,7 +179,7 @@ static void offer_next(struct completion *completion)
 {
     const char *word = completion->word, *equals = strchr(word, '=');
     if (!completion->option && equals && strncmp(word, "--", 2) == 0) {
-        completion->option = find_option(completion->command, word);
+        completion->option = command_find_option(completion->command, word);
         completion->head_size = (int)(equals + 1 - word);
     }
     const struct command_option *option = completion->option;

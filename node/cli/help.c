@@ -3,18 +3,21 @@
 #include <string.h>
 
 #include "node/cli/commands.h"
+#include "node/cli/help_topics.h"
+#include "node/cli/job/job_keys.h"
+#include "node/cli/nearest.h"
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/wrap.h"
 
 enum {
-    OPTION_WIDTH = 22, // a longer option has a line of its own
+    TERM_WIDTH = 22, // a longer term gets a line of its own
+    NAME_COUNT_MAX = 64,
     PAGE_WIDTH = 80,
 };
 
-// From `column` on, to the end of its last line. Help is read in pagers too, so a pipe gets short lines as
-// well.
+// Prints wrapped text from `column` on. Output to a pipe is wrapped too, because help is read in pagers.
 static void print_text(const char *text, size_t column)
 {
     size_t width = terminal_columns(stdout);
@@ -28,44 +31,50 @@ static void print_heading(const char *text)
     printf("\n%s%s%s\n", terminal_start(colour), text, terminal_reset(colour));
 }
 
-static void print_option(const struct command_option *option)
+// Prints an option, or with an empty `prefix` any other term, and its description.
+static void print_term(const char *prefix, const struct command_option *term)
 {
-    char shown[64];
-    snprintf(shown, sizeof shown, "--%s%s%s", option->name, option->argument ? " " : "",
-             option->argument ? option->argument : "");
-    if (strlen(shown) > OPTION_WIDTH)
-        printf("  %s\n  %*s", shown, OPTION_WIDTH, "");
+    const struct print_text shown = print_format("%s%s%s%s", prefix, term->name, term->argument ? " " : "",
+                                                 term->argument ? term->argument : "");
+    char *help = command_option_describe(term);
+    if (term->heading)
+        print_heading(term->heading);
+    if (strlen(shown.text) > TERM_WIDTH)
+        printf("  %s\n  %*s ", shown.text, TERM_WIDTH, "");
     else
-        printf("  %-*s", OPTION_WIDTH, shown);
-    char *help = print_new("%s%s", option->help, option->is_repeatable ? "; may be repeated" : "");
-    putchar(' ');
-    print_text(help, OPTION_WIDTH + 3);
+        printf("  %-*s ", TERM_WIDTH, shown.text);
+    print_text(help, TERM_WIDTH + 3);
     free(help);
 }
 
 static void print_options(const char *heading, const struct command *command)
 {
-    if (command->option_count)
-        print_heading(heading);
-    for (size_t i = 0; i < command->option_count; i++)
-        print_option(&command->options[i]);
+    const struct command_option *option;
+    for (size_t i = 0; (option = command_option_at(command, i)); i++) {
+        if (i == 0 && !option->heading)
+            print_heading(heading);
+        print_term("--", option);
+    }
 }
 
-static void print_all(const struct command_table *table)
+static void print_overview(const struct command_table *table)
 {
-    printf("katydid keeps one schedule on many machines, with nobody in charge.\n\n"
+    printf("katydid is a peer-to-peer job scheduler: cron for a fleet, with no server.\n\n"
            "usage: katydid [--dir DIR] [--json] COMMAND ...\n");
     for (size_t i = 0; i < command_count(table); i++) {
         const struct command *command = command_get(table, i);
         if (command_find_heading(table, command))
             print_heading(command_find_heading(table, command));
-        print_text(command->help, (size_t)printf("  %-11s ", command->name));
+        print_text(command->help, (size_t)printf("  %-12s ", command->name));
     }
-    print_options("Everywhere", &command_global);
-    printf("\n`katydid help COMMAND` shows one command with its options and an example.\n");
+    print_heading("Help topics");
+    for (const struct help_topic *topic = help_topics; topic->name; topic++)
+        print_text(topic->summary, (size_t)printf("  %-12s ", topic->name));
+    print_options("Global options", &command_global);
+    printf("\nRun `katydid help COMMAND` or `katydid help TOPIC` for details.\n");
 }
 
-// As the shell takes it: a long one goes on in the next line, before an option or a redirection.
+// Breaks a long example with a backslash before an option, a pipe or a redirection.
 static void print_example(const char *rest)
 {
     size_t column = (size_t)printf("  katydid ");
@@ -92,27 +101,76 @@ static void print_command(const struct command *command)
     print_text(usage.text, (size_t)printf("usage: katydid %s%s", command->name, usage.text[0] ? " " : ""));
     putchar('\n');
     print_text(command->help, 0);
-    if (command->details)
-        printf("\n%s", command->details);
+    if (command->details) {
+        putchar('\n');
+        print_text(command->details, 0);
+    }
     print_options("Options", command);
-    print_options("Everywhere", &command_global);
+    print_options("Global options", &command_global);
     print_heading("Example");
     print_example(command->example);
 }
 
-// `help [COMMAND]`, and --help beside any command or none.
+// Lists the keys of a job. Keys with an option refer to it; `help add` has the description.
+static void print_job_keys(void)
+{
+    for (const struct job_key *row = job_keys; row->name; row++) {
+        const struct print_text name =
+            print_format("%s%s%s", row->name, row->subkey ? "." : "", row->subkey ? row->subkey : "");
+        const struct print_text option = print_format("--%s", row->option.name ? row->option.name : "");
+        struct command_option term = row->option;
+        if (term.name)
+            term = (struct command_option){.help = option.text, .heading = term.heading};
+        term.name = name.text;
+        print_term("", &term);
+    }
+}
+
+static void print_topic(const struct help_topic *topic)
+{
+    for (const char *rest = topic->text; *rest; rest = strchr(rest, '\n') + 1) {
+        char *line = print_new("%.*s", (int)strcspn(rest, "\n"), rest);
+        if (line[0] == ' ')
+            puts(line);
+        else
+            print_text(line, 0);
+        free(line);
+    }
+    for (const struct command_option *term = topic->terms; term && term->name; term++)
+        print_term("", term);
+    if (topic->terms == job_keys_top_level)
+        print_job_keys();
+}
+
+static int refuse_name(const struct command_table *table, const char *name)
+{
+    const char *names[NAME_COUNT_MAX];
+    size_t count = 0;
+    for (; count < command_count(table); count++)
+        names[count] = command_get(table, count)->name;
+    for (const struct help_topic *topic = help_topics; topic->name && count < NAME_COUNT_MAX; topic++)
+        names[count++] = topic->name;
+    const char *near = nearest_find(name, names, count);
+    if (near)
+        return print_usage("unknown command or topic `%s`; did you mean `%s`?", name, near);
+    return print_usage("unknown command or topic `%s`; `katydid help` lists them", name);
+}
+
+// Handles `help [COMMAND|TOPIC]`, and --help with or without a command.
 int commands_help(const struct command_line *line)
 {
     const char *name = line->wants_help ? NULL : command_line_argument(line, 0);
     const struct command *command = line->wants_help ? line->command
                                     : name           ? command_find(line->table, name)
                                                      : NULL;
-    if (name && !command)
-        return command_line_refuse_command(line->table, name);
     if (command)
         print_command(command);
+    else if (!name)
+        print_overview(line->table);
+    else if (help_topics_find(name))
+        print_topic(help_topics_find(name));
     else
-        print_all(line->table);
+        return refuse_name(line->table, name);
     return COMMAND_DONE;
 }
 

@@ -40,8 +40,11 @@ static const struct {
     {"tail", "logs"},
     {"validate", "check"},
     {"health", "status"},
+    // help topics
+    {"chains", "dependencies"},
+    {"yaml", "job-file"},
+    {"env", "environment"},
     // options and keys
-    {"timeout", "time-limit"},
     {"timeout", "time_limit"},
     {"on", "node"},
     {"host", "node"},

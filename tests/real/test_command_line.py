@@ -149,7 +149,7 @@ class CommandLine(story.Story):
         for options, what in ((("--not-after", "yesterday 12:00", "--not-before", "tomorrow"), "--not-after: it lies before `--not-before`"),
                               (("--not-before", "nonsense"), "--not-before: `nonsense`: "),
                               (("--zone", "local"), "zone local needs `--spread all` or `--node`"),
-                              (("--expires", "5m"), "--expires: `expires` goes with `--at`"),
+                              (("--expires", "5m"), "--expires: this limit requires `--at`"),
                               (("--catch-up-spread", "soon"), "--catch-up: `soon`"),
                               (("--blackout", "0 8 * * for 1h"), "--blackout: column 8: too few fields"),
                               (("--stdin", "event"), "`--stdin event` goes with an event trigger")):

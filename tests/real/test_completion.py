@@ -18,6 +18,7 @@ LINES = (
     ("timel", "ine"),
     ("--json --dir node timel", "ine"),
     ("help timel", "ine"),
+    ("help exit-c", "odes"),
     ("service ins", "tall"),
     ("notify add phone file:/x --no-", "test"),
     ("add x --daily 02:30 --busy rep", "lace"),

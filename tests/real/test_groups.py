@@ -81,7 +81,7 @@ class Words(story.Story):
 
     def test_a_limit_of_0_is_refused_and_limits_that_differ_are_told(self):
         node = self.fleet.first_node()
-        for options, said in ((["--group", "x", "--group-limit", "0"], "no job of the group would ever run"),
+        for options, said in ((["--group", "x", "--group-limit", "0"], "a whole number from 1 to 10000"),
                               (["--group-limit", "2"], "--group"), (["--group", "a b"], "--group")):
             answer = node.run("add", "job", "--every", "1h", *options, "--", "true", status=None)
             self.assertNotEqual(answer.returncode, 0)

@@ -61,11 +61,22 @@ class Words(story.Story):
         for options, status, said in ((("--at", "2020-01-01"), fleet.FAILED, "never due"),
                                       (("--unset", "at"), fleet.USAGE, "no trigger"),
                                       (("--unset", "tiem-limit"), fleet.USAGE, "did you mean time-limit?"),
-                                      (("--weekly", "02:30"), fleet.USAGE, "--weekly: `02:30`: days and a time"),
-                                      (("--daily", "25:00"), fleet.USAGE, "--daily: `25:00`: a time of day"),
+                                      (("--weekly", "02:30"), fleet.USAGE, "--weekly: `02:30`: expected days and a time"),
+                                      (("--daily", "25:00"), fleet.USAGE, "--daily: `25:00`: expected a time of day"),
                                       ((), fleet.USAGE, "say what to change")):
             self.assertIn(said, one.run("set", "job", *options, status=status).stderr)
         self.assertEqual(one.ask("show", "job")["version"], 4)
+
+    def test_aliases_define_the_same_job_as_their_options(self):
+        one = self.fleet.first_node()
+        one.add("first", "--daily", "02:30", "--", "true")
+        one.add("second", "--depends-on", "first", "--timeout", "1h", "--timezone", "Asia/Tokyo", "--retries", "2",
+                "--concurrency", "3", "--", "true")
+        self.assertFalse(one.ask("set", "second", "--after", "first", "--time-limit", "1h", "--zone", "Asia/Tokyo",
+                                 "--retry", "2", "--max-parallel", "3")["changed"])
+        self.assertIn("time_limit: 1h", one.run("export").stdout)
+        one.run("set", "second", "--unset", "timeout")
+        self.assertNotIn("time_limit", one.run("export").stdout)
 
     def test_a_slip_is_answered_with_what_was_meant(self):
         one = self.fleet.node("nas")
@@ -82,7 +93,9 @@ class Words(story.Story):
                              (("key", "revoke", "rott"), "did you mean root?"),
                              (("help", "history"), "did you mean `runs`?"),
                              (("next", "@daily", "--zone", "berlin"), "did you mean Europe/Berlin?"),
-                             ((*add, "x", "--timeout", "1h"), "did you mean `--time-limit`?"),
+                             ((*add, "x", "--timout", "1h"), "did you mean `--timeout`?"),
+                             (("help", "dependences"), "did you mean `dependencies`?"),
+                             (("help", "exitcodes"), "did you mean `exit-codes`?"),
                              ((*add, "x", "rsync", "-a"), "if it belongs to `rsync`, put -- before that"),
                              ((*add, "x", "--cron", "daily", "--", "true"), "did you mean @daily?"),
                              ((*add, "a", "--after", "bakcup", "--", "true"), "did you mean backup?"),
@@ -234,9 +247,12 @@ class Words(story.Story):
     def test_help_fits_and_its_job_files_are_good(self):
         one = self.fleet.node("one")
         overview = one.run("help").stdout
-        pages = {name: one.run("help", name).stdout for name in re.findall(r"^  ([a-z]+) ", overview, re.MULTILINE)}
+        pages = {name: one.run("help", name).stdout for name in re.findall(r"^  ([a-z][a-z-]+) ", overview, re.MULTILINE)}
         self.assertEqual([line for page in (overview, *pages.values()) for line in page.splitlines() if len(line) > 80], [])
-        sample = textwrap.dedent(re.search(r"^  katydid: 1\n(.+\n)+", pages["apply"], re.MULTILINE)[0])
+        self.assertLessEqual({"dependencies", "exit-codes", "job-file", "triggers", "queues", "alerts", "environment"}, set(pages))
+        self.assertRegex(pages["add"], r"\nFailures and retries\n  --retry N ")
+        self.assertRegex(pages["job-file"], r"\n  keep\.runs ")
+        sample = textwrap.dedent(re.search(r"^  katydid: 1\n(.+\n)+", pages["job-file"], re.MULTILINE)[0])
         self.assertIn("02:30", one.run("check", "-", stdin=sample).stdout)
         self.assertIn("certificates", one.run("check", SAMPLE).stdout)
 

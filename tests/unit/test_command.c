@@ -131,6 +131,43 @@ static void near_words_are_found(void **state)
     assert_int_equal(typo_distance("kitten", "sitting"), 3);
 }
 
+static void an_alias_is_parsed_as_its_option(void **state)
+{
+    (void)state;
+    static const char *const CASES[][2] = {
+        {"add a --timeout x", "time-limit"},    {"set a --timeout=x", "time-limit"},
+        {"add a --retries x", "retry"},         {"set a --concurrency x", "max-parallel"},
+        {"add a --depends-on x", "after"},      {"add a --timezone x", "zone"},
+        {"set a --timezone x", "zone"},         {"next a --timezone x", "zone"},
+        {"runs --timezone x", "zone"},          {"why a --timezone x", "zone"},
+        {"import crontab --timezone x", "zone"}};
+    for (size_t i = 0; i < COUNT_OF(CASES); i++) {
+        struct parsed parsed;
+        parse(&parsed, CASES[i][0]);
+        assert_int_equal(parsed.status, 0);
+        assert_string_equal(command_line_find(&parsed.line, CASES[i][1]), "x");
+        command_line_deinit(&parsed.line);
+    }
+    assert_int_equal(status_of("add a --timeout 1h --time-limit 2h"), COMMAND_USAGE);
+    assert_int_equal(status_of("notify --depends-on 5m"), COMMAND_USAGE); // its --after is a duration
+}
+
+static void no_two_options_of_a_command_share_a_name(void **state)
+{
+    (void)state;
+    const struct command_option *option;
+    for (size_t i = 0; i < command_count(&command_table); i++) {
+        for (size_t k = 0; (option = command_option_at(command_get(&command_table, i), k)); k++) {
+            const struct print_text name = print_format("--%s", option->name),
+                                    alias =
+                                        print_format("--%s", option->alias ? option->alias : option->name);
+            assert_ptr_equal(command_find_option(command_get(&command_table, i), name.text), option);
+            assert_ptr_equal(command_find_option(command_get(&command_table, i), alias.text), option);
+            assert_null(command_find_option(NULL, name.text));
+        }
+    }
+}
+
 // Completion hands a shell one line for each word, with its help.
 static void the_table_is_fit_for_completion_scripts(void **state)
 {
@@ -140,8 +177,8 @@ static void the_table_is_fit_for_completion_scripts(void **state)
         assert_non_null(command->run);
         assert_ptr_equal(command_find(&command_table, command->name), command);
         assert_null(strpbrk(command->help, "\t\n\\"));
-        for (size_t k = 0; k < command->option_count; k++) {
-            const struct command_option *option = &command->options[k];
+        for (size_t k = 0; command_option_at(command, k); k++) {
+            const struct command_option *option = command_option_at(command, k);
             assert_null(strpbrk(option->help, "\t\n\\"));
             assert_true(strlen(option->name) + (option->argument ? strlen(option->argument) : 0) < 60);
         }
@@ -278,6 +315,8 @@ int main(void)
         cmocka_unit_test(help_is_asked_for_anywhere),
         cmocka_unit_test(a_word_behind_two_dashes_is_no_option),
         cmocka_unit_test(near_words_are_found),
+        cmocka_unit_test(an_alias_is_parsed_as_its_option),
+        cmocka_unit_test(no_two_options_of_a_command_share_a_name),
         cmocka_unit_test(the_table_is_fit_for_completion_scripts),
         cmocka_unit_test(times_are_typed_as_people_say_them),
         cmocka_unit_test(durations_are_short),

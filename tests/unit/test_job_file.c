@@ -1,7 +1,9 @@
 // test_job_file.c - job files: what they may say, and one clear line for everything they may not.
 #include "node/cli/job/job_change.h"
+#include "node/cli/job/job_keys.h"
 #include "node/cli/job/job_set.h"
 #include "node/cli/job/job_yaml.h"
+#include "node/core/cause/news.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -129,7 +131,7 @@ static void parts_are_read_and_printed_alike(void **state)
     assert_int_equal(parts_of(SPREAD("spread: 1"), "").kind, PARTS_NONE);
     assert_int_equal(parts_of(SPREAD("spread: shards 1"), "").kind, PARTS_NONE);
     assert_int_equal(parts_of(SPREAD("rolling: 2"), "spread: all\n    rolling: {batch: 2}\n").batch_count, 2);
-    assert_int_equal(parts_of(SPREAD("rolling: {canary: 2}"), "{canary: 2, batch: 1}").canary_count, 2);
+    assert_int_equal(parts_of(SPREAD("rolling: {canary: 2}"), "{batch: 1, canary: 2}").canary_count, 2);
     parts = parts_of(SPREAD("spread: all, rolling: {batch: 25%, wait: 30s, max_failures: 10%}"),
                      "max_failures: 10%}");
     assert_true(parts.kind == PARTS_ROLLING && parts.batch_percent == 25 && parts.wait_ms == 30000 &&
@@ -146,7 +148,7 @@ static void parts_that_make_no_sense_are_refused(void **state)
     refused(SPREAD("spread: ^[2]"), "a number of nodes");
     refused(SPREAD("rolling: ^0"), "a batch is");
     refused(SPREAD("rolling: {batch: ^150%}"), "a batch is");
-    refused(SPREAD("rolling: {canary: ^-1}"), "canaries");
+    refused(SPREAD("rolling: {canary: ^-1}"), "from 0 to 256");
     refused(SPREAD("rolling: {wait: ^1d}"), "23h");
     refused(SPREAD("rolling: {max_failures: ^2}"), "0% to 100%");
     refused(SPREAD("rolling: {^canery: 2}"), "canary");
@@ -196,16 +198,16 @@ static void triggers_that_wait_for_something_are_checked(void **state)
     refused(LINE_3("{event: ^a b, run: [x]}"), "a name like deploy");
     refused(LINE_3("{event: ^a/b/c, run: [x]}"), "a name like deploy");
     refused(LINE_3("{event: ^{from: any}, run: [x]}"), "`name` is missing");
-    refused(LINE_3("{event: {name: a, from: ^noddes}, run: [x]}"), "operators, nodes");
-    refused(LINE_3("{after: ^{outcome: ok}, run: [x]}"), "one of `job` and `jobs`");
-    refused(LINE_3("{after: {jobs: [a, ^a]}, run: [x]}"), "stands here twice");
+    refused(LINE_3("{event: {name: a, from: ^noddes}, run: [x]}"), "operators|nodes|any");
+    refused(LINE_3("{after: ^{outcome: ok}, run: [x]}"), "exactly one of `job` and `jobs`");
+    refused(LINE_3("{after: {jobs: [a, ^a]}, run: [x]}"), "is listed twice");
     refused(LINE_3("{after: ^{jobs: [a, \"b*\"]}, run: [x]}"), "to wait for all, name each job");
     refused(LINE_3("{after: {job: a, outcome: ^failed}, run: [x]}"), "not-ok");
     refused(LINE_3("{boot: ^yes, spread: all, run: [x]}"), "`true` or {delay: 30s}");
     refused(LINE_3("^{boot: true, run: [x]}"), "needs `spread: all` or `node`");
-    refused(LINE_3("{member: ^died, run: [x]}"), "join, leave");
-    refused(LINE_3("{member: {on: ^[]}, run: [x]}"), "an empty list says nothing");
-    refused(LINE_3("{file: ^srv, node: a, run: [x]}"), "a path from / on");
+    refused(LINE_3("{member: ^died, run: [x]}"), "join|leave|dead");
+    refused(LINE_3("{member: {on: ^[]}, run: [x]}"), "the list is empty");
+    refused(LINE_3("{file: ^srv, node: a, run: [x]}"), "an absolute path");
     refused(LINE_3("{file: {path: /srv, match: ^a/b}, node: a, run: [x]}"), "without /");
     refused(LINE_3("^{every: 5m, stdin: event, run: [x]}"), "goes with an event trigger");
     refused(LINE_3("{every: {period: 5m, from: end, anchor: ^2027-01-01T00:00Z}, run: [x]}"), "choose one");
@@ -215,13 +217,13 @@ static void what_bends_due_times_is_checked(void **state)
 {
     (void)state;
     refused(LINE_3("{every: 5m, jitter: ^25h, run: [x]}"), "at most 1d");
-    refused(LINE_3("{every: 5m, count: ^0, run: [x]}"), "never due");
+    refused(LINE_3("{every: 5m, count: ^0, run: [x]}"), "a whole number from 1");
     refused(LINE_3("{every: 5m, not_before: 2027-01-02T00:00, not_after: ^2027-01-01T00:00, run: [x]}"),
             "before `not_before`");
     refused(LINE_3("{every: 5m, blackout: ^soon, run: [x]}"), "TIME until TIME");
     refused(LINE_3("{every: 5m, blackout: ^{cron: \"0 8 * * *\"}, run: [x]}"), "{cron: EXPR, for: DUR}");
     refused(LINE_3("{every: 5m, blackout: 2027-01-02T00:00 until ^2027-01-01T00:00, run: [x]}"),
-            "after the beginning");
+            "after the start");
     refused(LINE_3("{every: 5m, catch_up: {run: last, spread: ^soon}, run: [x]}"), "`soon`");
 }
 
@@ -253,7 +255,7 @@ static void wrong_triggers_point_at_the_column(void **state)
     refused(LINE_3("^{cron: \"0 2 * * *\", zone: local, run: [x]}"), "zone local needs");
     refused(LINE_3("{at: \"^2027-01-01T00:00\", zone: local, node: nas, run: [x]}"), "needs an offset");
     refused(LINE_3("^{run: [x]}"), "no trigger");
-    refused(LINE_3("{every: 5m, expires: ^5m, run: [x]}"), "goes with `at`");
+    refused(LINE_3("{every: 5m, expires: ^5m, run: [x]}"), "requires `at`");
 }
 
 static void a_trailing_newline_is_removed_from_a_cron_expression(void **state)
@@ -270,7 +272,7 @@ static void a_job_needs_exactly_one_command(void **state)
     (void)state;
     refused(LINE_3("^{every: 5m}"), "no command");
     refused(LINE_3("^{every: 5m, run: [x], shell: y}"), "choose one");
-    refused(LINE_3("{every: 5m, run: ^ls -l}"), "a list belongs here");
+    refused(LINE_3("{every: 5m, run: ^ls -l}"), "expected a list");
     refused(LINE_3("{every: 5m, run: ^[]}"), "1 to");
     refused(LINE_3("{every: 5m, run: ^[\"\", x]}"), "empty");
     refused(LINE_3("{every: 5m, shell: \"^\"}"), "missing");
@@ -285,7 +287,7 @@ static void names_hold_no_newline_or_escape(void **state)
     refused(HEAD "  \"^\": {every: 5m, run: [x]}\n", "no name of a job");
     refused(HEAD "  ^a/b/c: {every: 5m, run: [x]}\n", "no name of a job");
     refused(HEAD "  ^-a: {every: 5m, run: [x]}\n", "no name of a job");
-    refused(LINE_3("{every: 5m, run: [x], user: \"^ro\\not\"}"), "no name");
+    refused(LINE_3("{every: 5m, run: [x], user: \"^ro\\not\"}"), "not a valid user name");
     refused(LINE_3("{every: 5m, run: [x], node: \"^n a\"}"), "no name");
     refused(LINE_3("{every: 5m, run: [x], where: {\"^a b\": c}}"), "no name");
     refused(LINE_3("{every: 5m, run: [x], env: {^KATYDID_JOB: c}}"), "set by the node");
@@ -346,16 +348,16 @@ static void choices_are_listed_when_missed(void **state)
 {
     (void)state;
     refused("katydid: 1\njobs:\n  a: ^{event: e, run: [x], count: 3}\n", "counts due times");
-    refused(LINE_3("{every: 5m, run: [x], busy: ^never}"), "write skip, queue, replace or allow");
-    refused(LINE_3("{every: 5m, run: [x], catch_up: ^some}"), "write last, none or all");
-    refused(LINE_3("{every: 5m, run: [x], catch_up: ^last:x}"), "");
+    refused(LINE_3("{every: 5m, run: [x], busy: ^never}"), "one of queue|replace|allow|skip");
+    refused(LINE_3("{every: 5m, run: [x], catch_up: ^some}"), "one of last|none|all");
+    refused(LINE_3("{every: 5m, run: [x], catch_up: last:^x}"), "`x`");
     refused(LINE_3("{every: 5m, run: [x], retry: ^-1}"), "a whole number");
     refused(LINE_3("{every: 5m, run: [x], retry: ^1000}"), "a whole number");
     refused(LINE_3("{every: 5m, run: [x], retry: ^{delay: 5s}}"), "`times` is missing");
     refused(LINE_3("{every: 5m, run: [x], retry: {times: 2, growth: ^0.5}}"), "from 1 to 100");
     refused(LINE_3("{every: 5m, run: [x], output_limit: ^5T}"), "a size like");
     refused(LINE_3("{every: 5m, run: [x], output_limit: ^999999G}"), "a size like");
-    refused(LINE_3("{every: 5m, run: [x], directory: ^tmp}"), "a path from / on");
+    refused(LINE_3("{every: 5m, run: [x], directory: ^tmp}"), "an absolute path");
     refused(LINE_3("{every: 5m, run: [x], where: ^nas}"), "a map like");
     refused(LINE_3("{every: 5m, run: [x], user: ^[a]}"), "not a list");
     refused(LINE_3("{every: 5m, run: [x], gap: ^{a: b}}"), "not a map");
@@ -591,7 +593,57 @@ static void what_is_said_of_failures_is_checked_and_exported(void **state)
     refused(LINE_3("{every: 5m, run: [x], pause_after: ^0}"), "from 1 to 50");
     survives_the_round(LINE_3("{every: 5m, run: [x], success_pattern: 'done: *', failure_pattern: '[E] '}"));
     refused(LINE_3("{every: 5m, run: [x], failure_pattern: \"^a\\nb\"}"), "no line break");
-    refused(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: ^fast}}"), "write linear, or a factor");
+    refused(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: ^fast}}"),
+            "expected linear, or a factor");
+}
+
+static void nested_keys_are_printed_in_their_shortest_form(void **state)
+{
+    (void)state;
+    parts_of(SPREAD("group: {name: disk, limit: 1}"), "    group: disk\n");
+    parts_of(SPREAD("group: {name: disk, per: site}"), "    group: {name: disk, limit: 1, per: site}\n");
+    parts_of(SPREAD("catch_up: {run: all}"), "    catch_up: all\n");
+    parts_of(SPREAD("catch_up: last:2h"), "    catch_up: {run: last, within: 2h}\n");
+    parts_of(SPREAD("keep: {for: 30d, runs: 100}"), "    keep: {for: 30d, runs: 100}\n");
+    parts_of(SPREAD("retry: {times: 0, delay: 1s}"), "    retry: {times: 0, delay: 1s}\n");
+    parts_of(SPREAD("news: jobs"), "    news: {on: [jobs], after: 10m}\n");
+}
+
+static void the_key_table_names_every_condition(void **state)
+{
+    (void)state;
+    const struct job_key *when = job_keys_find("when");
+    assert_int_equal(job_keys_next(when) - when - 1, CONDITIONS_COUNT_MAX);
+    for (size_t kind = 1; kind <= CONDITIONS_COUNT_MAX; kind++) {
+        assert_int_equal(when[kind].field->max, kind);
+        assert_string_equal(when[kind].subkey, conditions_keys[kind - 1]);
+    }
+}
+
+static void documented_defaults_match_the_constants(void **state)
+{
+    (void)state;
+    struct job_set set;
+    struct buffer text = {0};
+    const struct job_key *keep = job_keys_find("keep");
+    buffer_add_format(&text, HEAD "  a: {news: jobs, run: [x], keep: {for: %s, runs: %s}",
+                      keep[1].option.default_text, keep[2].option.default_text);
+    static const char *const KEYS[] = {"time_limit", "grace", "output_limit", "priority", "wait_limit"};
+    for (size_t i = 0; i < COUNT_OF(KEYS); i++)
+        buffer_add_format(&text, ", %s: %s", KEYS[i], job_keys_find(KEYS[i])->option.default_text);
+    buffer_add(&text, "}\n", sizeof "}\n");
+    read_text((const char *)text.data, &set);
+    const struct definition *job = &set.jobs[0].definition;
+    assert_int_equal(job->keep_ms, DEFINITION_KEEP_MS_DEFAULT);
+    assert_int_equal(job->keep_runs, DEFINITION_KEEP_RUNS_DEFAULT);
+    assert_int_equal(job->time_limit_ms, DEFINITION_TIME_LIMIT_MS_DEFAULT);
+    assert_int_equal(job->grace_ms, DEFINITION_GRACE_MS_DEFAULT);
+    assert_int_equal(job->output_limit_bytes, LIMIT_OUTPUT_SIZE_DEFAULT);
+    assert_int_equal(job->priority - 1, DEFINITION_PRIORITY_DEFAULT);
+    assert_int_equal(job->wait_limit_ms, DEFINITION_WAIT_LIMIT_MS_MAX);
+    assert_int_equal(job->triggers[0].delay_ms, NEWS_PATIENCE_MS_DEFAULT);
+    buffer_deinit(&text);
+    job_set_deinit(&set);
 }
 
 int main(void)
@@ -625,6 +677,9 @@ int main(void)
         cmocka_unit_test(only_a_changed_schedule_begins_anew),
         cmocka_unit_test(the_order_of_labels_and_variables_means_nothing),
         cmocka_unit_test(what_is_said_of_failures_is_checked_and_exported),
+        cmocka_unit_test(nested_keys_are_printed_in_their_shortest_form),
+        cmocka_unit_test(the_key_table_names_every_condition),
+        cmocka_unit_test(documented_defaults_match_the_constants),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

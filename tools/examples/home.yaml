@@ -4,7 +4,7 @@
 #   katydid apply home.yaml --dry-run    what would change
 #   katydid apply home.yaml --prune      also what would be deleted because the file no longer has it
 #
-# Keys are the options of `katydid help add`, with _ for -. A key that is not known is refused.
+# `katydid help job-file` lists all keys. Unknown keys are errors.
 katydid: 1                    # how to read the file
 namespace: main               # --prune looks no further than this
 

@@ -1,36 +1,31 @@
-// manual.c - writes the man pages from the table of commands, so that they cannot differ from `katydid help`.
+// manual.c - writes the man pages from the same tables as `katydid help`.
 //
 //   manual FOLDER DATE     katydid.1, and katydid-COMMAND.1 for each command
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/agent/place.h"
-#include "node/cli/command.h"
+#include "node/cli/help_topics.h"
 
 static const char DESCRIPTION[] =
     ".SH DESCRIPTION\n"
-    "Each machine of a fleet runs\n.BR \"katydid agent\" .\n"
-    "The agents tell each other which jobs there are and agree who starts which; when one dies, another\n"
-    "takes over. For every due time you can ask whether it ran, where, and why not. There is no server,\n"
-    "and a piece of the fleet that is cut off keeps its schedule.\n"
-    ".PP\nThe first machine begins with\n.BR \"katydid init \\-\\-service\" ;\n"
-    "another is added from there with\n"
+    "Every node of a fleet runs\n.BR \"katydid agent\" .\n"
+    "The agents share the job definitions and agree on which node starts each job. When a node fails,\n"
+    "another takes over. For every due time, the history shows whether the job ran, where, and if not, why.\n"
+    "There is no server, and each side of a network partition keeps running its schedule.\n"
+    ".PP\nSet up the first node with\n.BR \"katydid init \\-\\-service\" .\n"
+    "From there, add each further node with\n"
     ".BR \"katydid invite | ssh HOST katydid join \\- \\-\\-service\" .\n";
 
-static const char CLOSING[] =
-    ".SH EXIT STATUS\n"
-    ".TP\n0\ndone\n.TP\n1\nrefused or failed; one line says why\n.TP\n2\nnot understood\n"
-    ".TP\n3\nno agent answers\n.TP\n4\nnot found\n.TP\n5\nanswered, but not by everybody who may know\n"
-    ".SH ENVIRONMENT\n"
-    ".TP\n.BR KATYDID_DIR \", \" KATYDID_KEYS\nstand for\n.B \\-\\-dir\nand\n.B \\-\\-keys\n"
-    ".TP\n.B KATYDID_PASSPHRASE\nof the keys, where nobody can be asked\n"
+static const char FILES[] =
     ".SH FILES\n"
-    ".TP\n.I " PLACE_SYSTEM_DIR "\nthe node that root keeps\n"
-    ".TP\n.I \\[ti]/.local/share/katydid\nthe node of anybody else\n"
-    ".TP\n.I \\[ti]/.config/katydid\nthe keys of a person\n";
+    ".TP\n.I " PLACE_SYSTEM_DIR "\nthe data directory of a node run by root\n"
+    ".TP\n.I \\[ti]/.local/share/katydid\nthe data directory of a node run by any other user\n"
+    ".TP\n.I \\[ti]/.config/katydid\nthe user's operator and root keys\n";
 
-// Words of the table, as roff must be told them so that they can be copied into a shell.
+// Escapes text for roff so that it can be copied from the page into a shell.
 static void print_text(const char *text)
 {
     static const char SPECIAL[] = "\\-'`~^\"";
@@ -40,8 +35,6 @@ static void print_text(const char *text)
         const char *special = strchr(SPECIAL, *text);
         if (special)
             fputs(ESCAPES[special - SPECIAL], stdout);
-        else if (*text == '\n')
-            fputs("\n.br\n\\&", stdout);
         else
             putchar(*text);
     }
@@ -54,20 +47,27 @@ static void print_between(const char *before, const char *text, const char *afte
     fputs(after, stdout);
 }
 
-static void print_options(const char *heading, const struct command *command)
+static void print_term(const char *prefix, const struct command_option *term)
 {
-    if (command->option_count)
-        printf(".SH %s\n", heading);
-    for (size_t i = 0; i < command->option_count; i++) {
-        const struct command_option *option = &command->options[i];
-        print_between(".TP\n\\fB\\-\\-", option->name, "\\fR");
-        if (option->argument)
-            print_between(" \\fI", option->argument, "\\fR");
-        print_between("\n", option->help, option->is_repeatable ? "; may be repeated\n" : "\n");
-    }
+    char *help = command_option_describe(term);
+    if (term->heading)
+        print_between(".SS ", term->heading, "\n");
+    print_between(prefix, term->name, "\\fR");
+    if (term->argument)
+        print_between(" \\fI", term->argument, "\\fR");
+    print_between("\n", help, "\n");
+    free(help);
 }
 
-// Standard output is the page from here on.
+static void print_options(const char *heading, const struct command *command)
+{
+    if (command_option_at(command, 0))
+        printf(".SH %s\n", heading);
+    for (size_t i = 0; command_option_at(command, i); i++)
+        print_term(".TP\n\\fB\\-\\-", command_option_at(command, i));
+}
+
+// Redirects standard output to a new page.
 static void begin_page(const char *folder, const char *name, const char *date)
 {
     char path[4096];
@@ -79,22 +79,24 @@ static void begin_page(const char *folder, const char *name, const char *date)
     printf(".TH %s 1 %s \"katydid %s\"\n.ad l\n.nh\n.SH NAME\n%s \\- ", name, date, KATYDID_VERSION, name);
 }
 
-// Lines that begin with a blank stay as they are: a sample of YAML depends on it. The others flow, for a page
-// has less room than the 80 columns of a terminal.
-static void print_details(const char *details)
+static void print_topic(const struct help_topic *topic)
 {
-    char line[128];
-    fputs(".SH DESCRIPTION\n", stdout);
-    for (size_t size; *details; details += size + (details[size] == '\n')) {
-        size = strcspn(details, "\n");
-        snprintf(line, sizeof line, "%.*s", (int)size, details);
-        if (size == 0)
+    fputs(".SH ", stdout);
+    for (const char *c = topic->name; *c; c++)
+        putchar(*c == '-' ? ' ' : toupper(*c));
+    putchar('\n');
+    for (const char *rest = topic->text; *rest; rest = strchr(rest, '\n') + 1) {
+        char *line = strndup(rest, strcspn(rest, "\n"));
+        if (!line[0])
             fputs(".PP\n", stdout);
         else if (line[0] == ' ')
-            print_between(".nf\n", line, "\n.fi\n");
+            print_between(".nf\n", line + 2, "\n.fi\n");
         else
             print_between("", line, "\n");
+        free(line);
     }
+    for (const struct command_option *term = topic->terms; term && term->name; term++)
+        print_term(".TP\n\\fB", term);
 }
 
 static void print_command(const struct command *command)
@@ -104,15 +106,15 @@ static void print_command(const struct command *command)
     print_between(command->option_count && !command->takes_rest ? " [OPTION]... " : " ",
                   command->arguments.usage, "\n");
     if (command->details)
-        print_details(command->details);
+        print_between(".SH DESCRIPTION\n", command->details, "\n");
     print_options("OPTIONS", command);
-    print_options("OPTIONS OF ALL COMMANDS", &command_global);
+    print_options("GLOBAL OPTIONS", &command_global);
     print_between(".SH EXAMPLE\nkatydid ", command->example, "\n.SH SEE ALSO\n.BR katydid (1)\n");
 }
 
 static void print_overview(void)
 {
-    printf("one schedule on many machines, with nobody in charge\n"
+    printf("peer\\-to\\-peer job scheduler\n"
            ".SH SYNOPSIS\n\\fBkatydid\\fR [OPTION]... COMMAND ...\n%s.SH COMMANDS\n",
            DESCRIPTION);
     for (size_t i = 0; i < command_count(); i++) {
@@ -123,7 +125,9 @@ static void print_overview(void)
         print_between("", command->help, "\n");
     }
     print_options("OPTIONS", &command_global);
-    fputs(CLOSING, stdout);
+    for (const struct help_topic *topic = help_topics; topic->name; topic++)
+        print_topic(topic);
+    fputs(FILES, stdout);
 }
 
 int main(int argc, char **argv)

@@ -1,57 +1,16 @@
 #include "node/cli/job/add_options.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/job/job_plain.h"
+#include "node/cli/job/job_keys.h"
+#include "node/cli/job/wording.h"
 #include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/typed_time.h"
 #include "node/core/calendar/instant.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/io/clock.h"
-
-// Options and their keys in a job file; beside those of job_plain.h.
-struct named {
-    const char *option;
-    const char *key;
-};
-
-// One value each.
-static const struct named PLAIN[] = {
-    {"expires", "expires"},       {"zone", "zone"},           {"boot", "boot"},
-    {"not-before", "not_before"}, {"not-after", "not_after"}, {"count", "count"},
-    {"shell", "shell"},           {"stdin", "stdin"},         {"spread", "spread"},
-};
-
-// Lists and maps: repeated options, or several under one key.
-static const struct named JOINED[] = {
-    {"cron", "cron"},     {"daily", "daily"},       {"weekly", "weekly"}, {"when", "when"},
-    {"at", "at"},         {"where", "where"},       {"env", "env"},       {"blackout", "blackout"},
-    {"member", "member"}, {"catch-up", "catch_up"}, {"demand", "demand"}, {"not-node", "not_node"}};
-
-// Options that are keys of one map, under the key of the first.
-struct group {
-    const char *key;       // of the job
-    struct named parts[4]; // with their keys in the map
-};
-static const struct group GROUPS[] = {
-    {"event",
-     {{"event", "name"}, {"event-from", "from"}, {"quiet-for", "quiet_for"}, {"throttle", "throttle"}}},
-    {"file",
-     {{"file", "path"}, {"file-match", "match"}, {"quiet-for", "quiet_for"}, {"throttle", "throttle"}}},
-    {"after", {{"after", "jobs"}, {"outcome", "outcome"}, {"wait", "wait"}, {"match", "match"}}},
-    {"rolling",
-     {{"rolling", "batch"},
-      {"canary", "canary"},
-      {"rolling-wait", "wait"},
-      {"max-failures", "max_failures"}}},
-    {"every", {{"every", "period"}, {"every-from", "from"}}},
-    {"group", {{"group", "name"}, {"group-limit", "limit"}, {"group-per", "per"}}},
-    {"retry",
-     {{"retry", "times"}, {"retry-delay", "delay"}, {"retry-growth", "growth"}, {"retry-jitter", "jitter"}}},
-};
 
 struct time_of_option {
     const struct command_line *line;
@@ -81,13 +40,6 @@ static const char *settle(const struct time_of_option *of, const char *text, int
     return arena_text(of->arena, bytes_of_text(written));
 }
 
-static const char *settle_instant(const struct command_line *line, const char *option, const char *text,
-                                  struct arena *arena)
-{
-    int64_t ms;
-    return settle(&(struct time_of_option){line, option, arena}, text, clock_wall_ms(), &ms);
-}
-
 // "tomorrow 22:00 until 06:00", "in 5m for 1h": from an instant until another. "EXPR for DUR" stays as it is.
 static const char *settle_blackout(const struct command_line *line, const char *text, struct arena *arena)
 {
@@ -112,25 +64,33 @@ static const char *settle_blackout(const struct command_line *line, const char *
     }
     if (!from_ms || !to)
         return text;
-    char *both = print_new("%s until %s", from, to);
-    text = arena_text(arena, bytes_of_text(both));
-    free(both);
-    return text;
+    return wording_format(arena, "%s until %s", from, to);
 }
 
-// Every value of a repeatable option.
-static struct job_file_node *list_of(const struct command_line *line, const char *option, struct arena *arena)
+// Converts one value of a row's option into the text that a job file would have.
+static const char *text_of(const struct command_line *line, const struct job_key *row, const char *text,
+                           struct arena *arena)
+{
+    const char *option = row->option.name;
+    int64_t ms;
+    if (row->field->kind == JOB_FIELD_INSTANT || row->field->kind == JOB_FIELD_INSTANTS)
+        return settle(&(struct time_of_option){line, option, arena}, text, clock_wall_ms(), &ms);
+    if (strcmp(option, "blackout") == 0)
+        return settle_blackout(line, text, arena);
+    if (strcmp(option, "shards") == 0)
+        return wording_format(arena, "shards %s", text);
+    return row->option.argument ? text : "true";
+}
+
+// Returns the value of a row's option, as a list if it is repeatable; NULL if it was not given.
+static struct job_file_node *value_of(const struct command_line *line, const struct job_key *row,
+                                      struct arena *arena)
 {
     struct job_file_node *list = job_file_list(arena);
     const char *text;
-    for (size_t i = 0; (text = command_line_find_nth(line, option, i)); i++) {
-        if (strcmp(option, "at") == 0)
-            text = settle_instant(line, option, text, arena);
-        if (strcmp(option, "blackout") == 0)
-            text = settle_blackout(line, text, arena);
-        job_file_append(arena, list, job_file_scalar(arena, text));
-    }
-    return list;
+    for (size_t i = 0; row->option.name && (text = command_line_find_nth(line, row->option.name, i)); i++)
+        job_file_append(arena, list, job_file_scalar(arena, text_of(line, row, text, arena)));
+    return !list->count ? NULL : row->option.is_repeatable ? list : list->items[0];
 }
 
 int add_options_pairs(const struct command_line *line, const char *option, struct arena *arena,
@@ -150,71 +110,50 @@ int add_options_pairs(const struct command_line *line, const char *option, struc
     return COMMAND_DONE;
 }
 
-// Is its first option given, or does the job that is changed have it?
-static bool has_lead(const struct command_line *line, const struct job_file_node *before, const char *option)
+// Returns true if the options for the nested keys of `key` apply: its main option is given, the job that is
+// being changed has the key, or the key needs no main value.
+static bool is_enabled(const struct command_line *line, const struct job_file_node *before,
+                       const struct job_key *key)
 {
-    return command_line_has(line, option) || job_file_find(before, option);
+    return !key->subkey || key->flags & JOB_KEY_REPLACES || job_file_find(before, key->name) ||
+           (key->option.name && command_line_has(line, key->option.name));
 }
 
-static void add_group(const struct command_line *line, const struct group *group, struct arena *arena,
-                      struct job_file_node *map)
+// Refuses an option like --retry-delay without its main option. Some options belong to two keys.
+static int check_main_option(const struct command_line *line, const struct job_file_node *before,
+                             const char *option)
 {
-    struct job_file_node *keys = job_file_map(arena);
-    for (size_t i = 0; i < COUNT_OF(group->parts) && group->parts[i].option; i++) {
-        struct job_file_node *list = list_of(line, group->parts[i].option, arena);
-        if (list->count)
-            job_file_set(arena, keys, group->parts[i].key, list->count == 1 ? list->items[0] : list);
+    struct print_text needed = {""};
+    for (const struct job_key *row = job_keys; row->name; row++) {
+        if (!row->option.name || strcmp(row->option.name, option) != 0)
+            continue;
+        if (is_enabled(line, before, job_keys_find(row->name)))
+            return COMMAND_DONE;
+        needed = print_format("%s%s--%s", needed.text, needed.text[0] ? " or " : "",
+                              job_keys_find(row->name)->option.name);
     }
-    if (keys->count)
-        job_file_set(arena, map, group->key, keys);
+    return needed.text[0] ? print_usage("--%s requires %s", option, needed.text) : COMMAND_DONE;
 }
 
-// An option that only makes sense beside another one.
-static int check_groups(const struct command_line *line, const struct job_file_node *before)
+static int add_key(const struct command_line *line, const struct job_key *key, struct arena *arena,
+                   struct job_file_node *map)
 {
-    for (size_t i = 0; i < COUNT_OF(GROUPS); i++) {
-        for (size_t k = 1; k < COUNT_OF(GROUPS[i].parts) && GROUPS[i].parts[k].option; k++) {
-            const char *option = GROUPS[i].parts[k].option, *lead = GROUPS[i].parts[0].option;
-            bool is_shared = strcmp(option, "quiet-for") == 0 || strcmp(option, "throttle") == 0;
-            if (is_shared && (has_lead(line, before, "event") || has_lead(line, before, "file")))
-                continue;
-            if (command_line_has(line, option) && !has_lead(line, before, lead))
-                return print_usage("--%s goes with --%s%s, which is missing", option, lead,
-                                   is_shared ? " or --file" : "");
+    if (key->option.argument && strcmp(key->option.argument, "K=V") == 0)
+        return add_options_pairs(line, key->option.name, arena, map);
+    struct job_file_node *node = value_of(line, key, arena);
+    if (node && key->subkey && !(key->flags & JOB_KEY_REPLACES))
+        node = job_keys_expand(key, node, arena);
+    for (const struct job_key *row = key + 1, *end = job_keys_next(key); row < end; row++) {
+        struct job_file_node *value = value_of(line, row, arena);
+        if (value && row->subkey) {
+            node = node ? job_keys_expand(key, node, arena) : job_file_map(arena);
+            job_file_set(arena, node, row->subkey, value);
+        } else if (value) {
+            node = value; // a second option for the same key
         }
     }
-    return COMMAND_DONE;
-}
-
-// --catch-up last:12h, and --catch-up-spread 10m beside it.
-static void add_catch_up(const struct command_line *line, struct arena *arena, struct job_file_node *map)
-{
-    const char *text = command_line_find(line, "catch-up"),
-               *spread = command_line_find(line, "catch-up-spread");
-    if (text && !spread)
-        job_file_set(arena, map, "catch_up", job_file_scalar(arena, text));
-    if (!spread)
-        return;
-    struct job_file_node *keys = job_file_map(arena);
-    size_t word = text ? strcspn(text, ":") : 0;
-    if (text)
-        job_file_set(arena, keys, "run", job_file_scalar(arena, arena_text(arena, bytes_of(text, word))));
-    if (text && text[word])
-        job_file_set(arena, keys, "within", job_file_scalar(arena, text + word + 1));
-    job_file_set(arena, keys, "spread", job_file_scalar(arena, spread));
-    job_file_set(arena, map, "catch_up", keys);
-}
-
-static int add_shards(const struct command_line *line, struct arena *arena, struct job_file_node *map)
-{
-    const char *count = command_line_find(line, "shards");
-    if (!count)
-        return COMMAND_DONE;
-    if (command_line_has(line, "spread") || command_line_has(line, "rolling"))
-        return print_usage("--shards and --%s together; choose one",
-                           command_line_has(line, "spread") ? "spread" : "rolling");
-    const char *text = arena_text(arena, bytes_of_text(print_format("shards %s", count).text));
-    job_file_set(arena, map, "spread", job_file_scalar(arena, text));
+    if (node)
+        job_file_set(arena, map, key->name, node);
     return COMMAND_DONE;
 }
 
@@ -238,85 +177,32 @@ static int add_command(const struct command_line *line, bool is_needed, struct a
 int add_options_read(const struct command_line *line, const struct job_file_node *before, struct arena *arena,
                      struct job_file_node *map)
 {
-    static const char *const LISTS[] = {"cron", "daily", "weekly", "at", "blackout", "member", "not-node"};
+    const char *rival = command_line_has(line, "spread") ? "spread" : "rolling";
+    int status = COMMAND_DONE;
     arena->ceiling = SIZE_MAX; // the size of argv bounds it
-    for (size_t i = 0; i < COUNT_OF(PLAIN); i++) {
-        bool is_flag = strcmp(PLAIN[i].option, "boot") == 0;
-        const char *text =
-            is_flag && command_line_has(line, "boot") ? "true" : command_line_find(line, PLAIN[i].option);
-        bool is_time = strncmp(PLAIN[i].option, "not-", strlen("not-")) == 0;
-        if (text && is_time)
-            text = settle_instant(line, PLAIN[i].option, text, arena);
-        if (text)
-            job_file_set(arena, map, PLAIN[i].key, job_file_scalar(arena, text));
-    }
-    for (size_t i = 0; i < job_plain_count(); i++) {
-        const char *text = command_line_find(line, job_plain_get(i)->option);
-        if (text)
-            job_file_set(arena, map, job_plain_get(i)->key, job_file_scalar(arena, text));
-    }
-    for (size_t i = 0; i < COUNT_OF(LISTS); i++)
-        if (command_line_has(line, LISTS[i]))
-            job_file_set(arena, map, add_options_key_of(LISTS[i]).key, list_of(line, LISTS[i], arena));
-    for (size_t i = 0; i < COUNT_OF(GROUPS); i++)
-        if (has_lead(line, before, GROUPS[i].key))
-            add_group(line, &GROUPS[i], arena, map);
-    add_catch_up(line, arena, map);
-    int status = check_groups(line, before);
-    if (status == COMMAND_DONE)
-        status = add_shards(line, arena, map);
-    if (status == COMMAND_DONE)
-        status = add_options_pairs(line, "where", arena, map);
-    if (status == COMMAND_DONE)
-        status = add_options_pairs(line, "when", arena, map);
-    if (status == COMMAND_DONE)
-        status = add_options_pairs(line, "env", arena, map);
-    if (status == COMMAND_DONE)
-        status = add_options_pairs(line, "demand", arena, map);
+    for (size_t i = 0; status == COMMAND_DONE && i < line->value_count; i++)
+        status = check_main_option(line, before, line->values[i].option->name);
+    if (status == COMMAND_DONE && command_line_has(line, "shards") && command_line_has(line, rival))
+        return print_usage("--shards and --%s together; choose one", rival);
+    for (const struct job_key *key = job_keys; status == COMMAND_DONE && key->name; key = job_keys_next(key))
+        if (is_enabled(line, before, key))
+            status = add_key(line, key, arena, map);
     return status == COMMAND_DONE ? add_command(line, !before, arena, map) : status;
-}
-
-static const char *find_key(const struct named *names, size_t count, const char *option)
-{
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(names[i].option, option) == 0)
-            return names[i].key;
-    return NULL;
 }
 
 struct add_options_key add_options_key_of(const char *option)
 {
-    static const struct named OTHERS[] = {{"shards", "spread"}};
-    for (size_t i = 0; i < COUNT_OF(GROUPS); i++)
-        for (size_t k = 0; k < COUNT_OF(GROUPS[i].parts) && GROUPS[i].parts[k].option; k++)
-            if (strcmp(GROUPS[i].parts[k].option, option) == 0)
-                return (struct add_options_key){GROUPS[i].key, k ? GROUPS[i].parts[k].key : NULL};
-    for (size_t i = 0; i < job_plain_count(); i++)
-        if (strcmp(job_plain_get(i)->option, option) == 0)
-            return (struct add_options_key){job_plain_get(i)->key, NULL};
-    if (strcmp(option, "catch-up-spread") == 0)
-        return (struct add_options_key){"catch_up", "spread"};
-    const char *key = find_key(PLAIN, COUNT_OF(PLAIN), option);
-    key = key ? key : find_key(JOINED, COUNT_OF(JOINED), option);
-    return (struct add_options_key){key ? key : find_key(OTHERS, COUNT_OF(OTHERS), option), NULL};
+    for (const struct job_key *row = job_keys; row->name; row++)
+        if (row->option.name && command_option_is_named(&row->option, bytes_of_text(option)))
+            return (struct add_options_key){row->name, row == job_keys_find(row->name) ? NULL : row->subkey};
+    return (struct add_options_key){0};
 }
 
-// The option for a key of a job file; NULL: none.
-static const char *option_of(const char *key, size_t size)
+// Returns the option for a job-file key, or NULL if there is none.
+static const char *option_of(const char *name, size_t size)
 {
-    for (size_t i = 0; i < COUNT_OF(PLAIN); i++)
-        if (strlen(PLAIN[i].key) == size && strncmp(PLAIN[i].key, key, size) == 0)
-            return PLAIN[i].option;
-    for (size_t i = 0; i < job_plain_count(); i++)
-        if (strlen(job_plain_get(i)->key) == size && strncmp(job_plain_get(i)->key, key, size) == 0)
-            return job_plain_get(i)->option;
-    for (size_t i = 0; i < COUNT_OF(GROUPS); i++)
-        if (strlen(GROUPS[i].key) == size && strncmp(GROUPS[i].key, key, size) == 0)
-            return GROUPS[i].parts[0].option;
-    for (size_t i = 0; i < COUNT_OF(JOINED); i++)
-        if (strlen(JOINED[i].key) == size && strncmp(JOINED[i].key, key, size) == 0)
-            return JOINED[i].option;
-    return NULL;
+    const struct job_key *key = job_keys_find(print_format("%.*s", (int)size, name).text);
+    return key ? key->option.name : NULL;
 }
 
 // What stands between backticks at the beginning is mostly what the person typed, so it stays.

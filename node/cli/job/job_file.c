@@ -101,6 +101,22 @@ const struct job_file_node *job_file_find(const struct job_file_node *map, const
     return NULL;
 }
 
+const struct job_file_node *job_file_item(const struct job_file_node *node, size_t index)
+{
+    if (node->kind != JOB_FILE_LIST)
+        return index ? NULL : node;
+    return index < node->count ? node->items[index] : NULL;
+}
+
+void *job_file_extend(struct arena *arena, const void *items, size_t *count, const void *item, size_t size)
+{
+    char *copy = take(arena, *count + 1, size);
+    if (*count)
+        memcpy(copy, items, *count * size);
+    memcpy(copy + (*count)++ * size, item, size);
+    return copy;
+}
+
 // ---- events of libyaml ----
 
 static struct job_file_place place_of(yaml_mark_t mark)

@@ -63,6 +63,12 @@ void job_file_set(struct arena *arena, struct job_file_node *map, const char *ke
 // The value under a key, or NULL.
 const struct job_file_node *job_file_find(const struct job_file_node *map, const char *key);
 
+// Returns the item at `index` of a list, or NULL past the last. Any other node counts as a list of itself.
+const struct job_file_node *job_file_item(const struct job_file_node *node, size_t index);
+// Returns a copy of `items` in `arena` with `item` appended, and increments *count. The original is
+// unchanged.
+void *job_file_extend(struct arena *arena, const void *items, size_t *count, const void *item, size_t size);
+
 // Fills an error and returns false.
 bool job_file_refuse(struct job_file_error *ret_error, struct job_file_place place, const char *format, ...)
     PRINTF_LIKE(3, 4);

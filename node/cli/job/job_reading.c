@@ -14,17 +14,6 @@ bool job_reading_refuse(struct job_reading *reading, const struct job_file_node 
     return job_file_refuse(reading->value.error, node->place, "%s", text);
 }
 
-const struct job_file_node *job_reading_main(struct job_reading *reading, const struct job_file_node *node,
-                                             const char *const *keys, size_t count)
-{
-    const struct job_file_node *main = node->kind == JOB_FILE_MAP ? job_file_find(node, keys[0]) : node;
-    if (!job_value_check_keys(&reading->value, node, keys, count))
-        return NULL;
-    if (!main)
-        job_reading_refuse(reading, node, "`%s` is missing", keys[0]);
-    return main;
-}
-
 static void note_jump(struct job_reading *reading, struct job_file_place place, const struct instant *instant)
 {
     const struct typed_time time = {instant->ms, instant->kind, instant->local_s};
@@ -51,12 +40,4 @@ bool job_reading_instant(struct job_reading *reading, const struct job_file_node
     note_jump(reading, node->place, &instant);
     *ret_ms = instant.ms;
     return true;
-}
-
-bool job_reading_span(struct job_reading *reading, const struct job_file_node *map, const char *key,
-                      uint64_t *ret_ms)
-{
-    const struct job_file_node *node = job_file_find(map, key);
-    *ret_ms = 0;
-    return !node || job_value_duration(&reading->value, node, ret_ms);
 }

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/cli/job/job_value.h"
+#include "node/cli/job/job_keys.h"
 #include "node/cli/output/print.h"
 #include "node/io/file.h"
 
@@ -88,9 +88,11 @@ static bool add_job(struct job_set *set, const struct job_file_entry *entry, con
 static bool check_head(const struct job_value *value, const struct job_file_node *root,
                        char ret_namespace[NAME_ROOM])
 {
-    static const char *const KEYS[] = {"katydid", "namespace", "defaults", "jobs"};
+    const char *keys[JOB_KEYS_TOP_LEVEL_COUNT];
+    for (size_t i = 0; i < COUNT_OF(keys); i++)
+        keys[i] = job_keys_top_level[i].name;
     if (!job_value_is(value, root, JOB_FILE_MAP, "a map that begins with `katydid: 1`") ||
-        !job_value_check_keys(value, root, KEYS, COUNT_OF(KEYS)))
+        !job_value_check_keys(value, root, keys, COUNT_OF(keys)))
         return false;
     const struct job_file_node *version = job_file_find(root, "katydid"),
                                *name = job_file_find(root, "namespace"),

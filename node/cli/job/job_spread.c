@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/job/yaml_writer.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/duration.h"
 #include "node/core/calendar/text/job_text.h"
@@ -44,11 +43,11 @@ bool job_spread_read(struct job_reading *reading, const struct job_file_node *no
     return true;
 }
 
-static bool read_batch(struct job_reading *reading, const struct job_file_node *node, struct parts *parts)
+bool job_spread_read_batch(struct job_reading *reading, const struct job_file_node *node)
 {
+    struct parts *parts = &reading->definition->parts;
     if (!job_value_is(&reading->value, node, JOB_FILE_SCALAR, "a batch like 2 or 25%"))
         return false;
-    parts->batch_count = 0;
     if (!parse(node->text, "%", 100, &parts->batch_percent))
         (void)parse(node->text, "", PARTS_COUNT_MAX, &parts->batch_count);
     return parts->batch_count || parts->batch_percent ||
@@ -56,48 +55,18 @@ static bool read_batch(struct job_reading *reading, const struct job_file_node *
                               node->text, PARTS_COUNT_MAX);
 }
 
-static bool read_canary(struct job_reading *reading, const struct job_file_node *node, struct parts *parts)
+bool job_spread_check_rolling(struct job_reading *reading, const struct job_file_node *node)
 {
-    return job_value_is(&reading->value, node, JOB_FILE_SCALAR, "a number of nodes") &&
-           (parse(node->text, "", PARTS_COUNT_MAX, &parts->canary_count) ||
-            job_reading_refuse(reading, node, "`%.40s`: the canaries are 0 to %d nodes", node->text,
-                               PARTS_COUNT_MAX));
-}
-
-static bool read_wait(struct job_reading *reading, const struct job_file_node *node, struct parts *parts)
-{
-    return job_value_duration(&reading->value, node, &parts->wait_ms) &&
-           (parts->wait_ms < DEFINITION_WAIT_LIMIT_MS_MAX ||
-            job_reading_refuse(reading, node, "`%.40s`: a whole rollout has 23h; wait less between batches",
-                               node->text));
-}
-
-static bool read_failures(struct job_reading *reading, const struct job_file_node *node, struct parts *parts)
-{
-    return job_value_is(&reading->value, node, JOB_FILE_SCALAR, "a share like 10%") &&
-           (strcmp(node->text, "0") == 0 || parse(node->text, "%", 100, &parts->failed_percent) ||
-            job_reading_refuse(reading, node, "`%.40s`: the failures it bears are 0%% to 100%% of its nodes",
-                               node->text));
-}
-
-bool job_spread_read_rolling(struct job_reading *reading, const struct job_file_node *node)
-{
-    static const char *const KEYS[] = {"canary", "batch", "wait", "max_failures"};
-    static bool (*const READ[])(struct job_reading *, const struct job_file_node *,
-                                struct parts *) = {read_canary, read_batch, read_wait, read_failures};
     struct definition *definition = reading->definition;
     if (reading->has_spread && definition->spread != DEFINITION_SPREAD_ALL)
-        return job_reading_refuse(reading, node, "it goes over all matching nodes; leave out `spread`");
+        return job_reading_refuse(reading, node, "a rollout covers all matching nodes; leave out `spread`");
+    if (definition->parts.wait_ms >= DEFINITION_WAIT_LIMIT_MS_MAX)
+        return job_reading_refuse(reading, job_file_find(node, "wait"),
+                                  "a rollout must finish within 23h; use a shorter wait between batches");
     definition->spread = DEFINITION_SPREAD_ONE;
-    definition->parts = (struct parts){.kind = PARTS_ROLLING, .batch_count = 1};
-    if (node->kind != JOB_FILE_MAP)
-        return read_batch(reading, node, &definition->parts);
-    bool is_read = job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS));
-    for (size_t i = 0; is_read && i < COUNT_OF(KEYS); i++) {
-        const struct job_file_node *value = job_file_find(node, KEYS[i]);
-        is_read = !value || READ[i](reading, value, &definition->parts);
-    }
-    return is_read;
+    definition->parts.kind = PARTS_ROLLING;
+    definition->parts.batch_count += !job_file_find(node, "batch");
+    return true;
 }
 
 static const char *find_retry_fault(const struct definition *definition)
@@ -149,25 +118,18 @@ static struct print_text describe_batch(const struct parts *parts)
                                 : print_format("%u", (unsigned)MAX_OF(parts->batch_count, 1U));
 }
 
-void job_spread_print(struct buffer *out, const struct definition *definition)
+void job_spread_print(struct buffer *out, const void *record)
 {
-    const struct parts *parts = &definition->parts;
-    size_t shown = 1;
-    if (!parts->kind && definition->spread == DEFINITION_SPREAD_ONE)
-        return;
-    yaml_writer_key(out, "spread");
-    buffer_add_format(out, "%s\n", job_text_spread(definition).text);
-    if (parts->kind != PARTS_ROLLING)
-        return;
-    yaml_writer_key(out, "rolling");
-    buffer_add_text(out, "{");
-    if (parts->canary_count)
-        buffer_add_format(out, "canary: %u, ", (unsigned)parts->canary_count);
-    buffer_add_format(out, "batch: %s", describe_batch(parts).text);
-    yaml_writer_span_entry(out, &shown, "wait", parts->wait_ms);
-    if (parts->failed_percent)
-        buffer_add_format(out, ", max_failures: %u%%", (unsigned)parts->failed_percent);
-    buffer_add_text(out, "}\n");
+    const struct definition *definition = record;
+    if (definition->parts.kind || definition->spread != DEFINITION_SPREAD_ONE)
+        buffer_add_text(out, job_text_spread(definition).text);
+}
+
+void job_spread_print_batch(struct buffer *out, const void *record)
+{
+    const struct parts *parts = &((const struct definition *)record)->parts;
+    if (parts->kind == PARTS_ROLLING)
+        buffer_add_text(out, describe_batch(parts).text);
 }
 
 static void explain_rolling(const struct parts *parts, struct phrase *phrase)

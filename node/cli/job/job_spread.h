@@ -12,12 +12,13 @@
 #include "node/cli/job/job_reading.h"
 #include "node/cli/output/print.h"
 
-bool job_spread_read(struct job_reading *reading, const struct job_file_node *node);
-bool job_spread_read_rolling(struct job_reading *reading, const struct job_file_node *node); // after `spread`
+// For the rows of job_keys.h. `record` is a struct definition.
+job_reading_key job_spread_read, job_spread_read_batch, job_spread_check_rolling;
+void job_spread_print(struct buffer *out, const void *record);
+void job_spread_print_batch(struct buffer *out, const void *record);
+
 // What else in the job does not go with them, or with `retry_on`; NULL: nothing.
 const char *job_spread_find_fault(const struct definition *definition);
-
-void job_spread_print(struct buffer *out, const struct definition *definition); // both keys, for a file
 
 enum { JOB_SPREAD_TEXT_ROOM = 256 };
 

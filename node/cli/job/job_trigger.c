@@ -1,42 +1,26 @@
 #include "node/cli/job/job_trigger.h"
 
-#include <stdlib.h>
+#include <stddef.h>
 #include <string.h>
 
 #include "crdt/stamp.h"
+#include "node/cli/job/job_field.h"
+#include "node/cli/job/preview.h"
+#include "node/cli/job/wording.h"
+#include "node/cli/job/yaml_writer.h"
 #include "node/cli/nearest.h"
 #include "node/core/calendar/ascii.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/shorthand.h"
+#include "node/core/calendar/text/wall_time.h"
 #include "node/core/calendar/trigger_error.h"
-#include "node/core/cause/news.h"
 
 enum {
-    SIGNING_MS = 30 * 1000, // from reading a job to signing it
+    SIGNING_MS = 30 * 1000, // the longest expected time between reading a job and signing it
     PHASE_SPAN_MS = 60 * 1000,
-    PHASE_STEP_MS = 10, // a few that are due together share their wake-ups, which are a fifth of a run's cost
+    PHASE_STEP_MS = 10, // jobs that are due together share a wake-up, which is a fifth of a run's cost
+    TIME_OF_DAY_SIZE_MAX = 80,
 };
-
-const char *job_trigger_name(enum definition_trigger_kind kind)
-{
-    static const char *const NAMES[] = {
-        [DEFINITION_CRON] = "cron",     [DEFINITION_EVERY] = "every", [DEFINITION_AT] = "at",
-        [DEFINITION_EVENT] = "event",   [DEFINITION_AFTER] = "after", [DEFINITION_BOOT] = "boot",
-        [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",   [DEFINITION_NEWS] = "news"};
-    return NAMES[kind];
-}
-
-static bool add_trigger(struct job_reading *reading, const struct job_file_node *node,
-                        struct definition_trigger trigger)
-{
-    size_t index = reading->definition->trigger_count;
-    if (index == LIMIT_TRIGGER_COUNT_MAX)
-        return job_reading_refuse(reading, node, "more than %d triggers", LIMIT_TRIGGER_COUNT_MAX);
-    reading->triggers[index] = trigger;
-    reading->trigger_places[index] = node->place;
-    reading->definition->trigger_count++;
-    return true;
-}
 
 bool job_trigger_refuse(struct job_reading *reading, struct job_file_place place,
                         const struct trigger_error *error)
@@ -47,19 +31,22 @@ bool job_trigger_refuse(struct job_reading *reading, struct job_file_place place
     return job_file_refuse(reading->value.error, place, "%s", error->text);
 }
 
+// ---- every ----
+
 static int64_t phase_ms(const struct definition *definition, uint64_t period_ms)
 {
-    static const struct node_id everywhere; // the same on all nodes
+    static const struct node_id everywhere; // the phase is the same on all nodes
     char job[NAME_JOB_ROOM];
     name_join_job(definition->namespace_name, definition->name, job);
     return due_offset_ms(MIN_OF(period_ms, PHASE_SPAN_MS), job, &everywhere) / PHASE_STEP_MS * PHASE_STEP_MS;
 }
 
-// Nobody wrote an anchor: the period counts from now, less what the job's name decides. So the jobs of one
-// file do not all start at the same instant, and none waits for longer than its period.
-static int64_t choose_anchor_ms(const struct job_reading *reading, uint64_t period_ms)
+// Sets the default anchor: now, minus an offset derived from the job's name. The jobs of one file then start
+// at different instants, and none waits longer than its period for the first run.
+static void choose_anchor(struct job_reading *reading)
 {
-    return reading->context->now_ms / 1000 * 1000 - phase_ms(reading->definition, period_ms);
+    reading->trigger->anchor_ms =
+        reading->context->now_ms / 1000 * 1000 - phase_ms(reading->definition, reading->trigger->period_ms);
 }
 
 bool job_trigger_has_chosen_anchor(const struct definition *definition,
@@ -70,309 +57,241 @@ bool job_trigger_has_chosen_anchor(const struct definition *definition,
     return !trigger->from_end && read_ms % 1000 == 0 && until_signed_ms >= 0 && until_signed_ms < SIGNING_MS;
 }
 
-// One word is never an expression, but may be a shorthand without its mark.
-static bool check_mark(struct job_reading *reading, const struct job_file_node *node)
+bool job_trigger_check_every(struct job_reading *reading, const struct job_file_node *node)
 {
-    static const char *const WORDS[] = {"hourly",  "daily",  "midnight", "weekly",
-                                        "monthly", "yearly", "annually", "reboot"};
-    const char *meant = node->text[0] == '@' ? NULL : nearest_find(node->text, WORDS, COUNT_OF(WORDS));
-    return !meant || job_reading_refuse(reading, node, "`%s`: did you mean @%s?", node->text, meant);
+    const struct job_file_node *anchor = job_file_find(node, "anchor");
+    if (anchor && reading->trigger->from_end)
+        return job_reading_refuse(reading, anchor, "an anchor conflicts with `from: end`; choose one");
+    if (anchor || reading->trigger->from_end)
+        reading->job->anchored |= 1u << reading->definition->trigger_count;
+    else
+        choose_anchor(reading);
+    return true;
 }
 
-// "@every 5m" and "@reboot" stand where an expression does and are triggers of other kinds.
-bool job_trigger_cron(struct job_reading *reading, const struct job_file_node *node)
+void job_trigger_print_anchor(struct buffer *out, const void *record)
 {
-    struct definition_trigger trigger = {.kind = DEFINITION_CRON};
+    const struct definition_trigger *trigger = record;
+    if (!trigger->from_end && trigger->anchor_ms != JOB_TRIGGER_NO_ANCHOR)
+        yaml_writer_instant(out, trigger->anchor_ms);
+}
+
+// ---- cron, daily, weekly, at ----
+
+// "@every 5m" and "@reboot" are accepted as cron expressions but become triggers of other kinds.
+bool job_trigger_read_cron(struct job_reading *reading, const struct job_file_node *node)
+{
+    static const char *const SHORTHANDS[] = {"hourly",  "daily",  "midnight", "weekly",
+                                             "monthly", "yearly", "annually", "reboot"};
+    struct definition_trigger *trigger = reading->trigger;
     struct trigger_error error;
-    if (!job_value_text(&reading->value, node, LIMIT_CRON_SIZE_MAX, &trigger.expression) ||
-        !check_mark(reading, node))
+    const char *text;
+    if (!job_value_text(&reading->value, node, LIMIT_CRON_SIZE_MAX, &text))
         return false;
-    // A block of YAML brings the end of its line along.
-    trigger.expression = arena_text(reading->value.arena,
-                                    bytes_of(trigger.expression, ascii_trimmed_size(trigger.expression)));
-    switch (shorthand_read(trigger.expression, &trigger.period_ms, &error)) {
+    const char *meant = text[0] == '@' ? NULL : nearest_find(text, SHORTHANDS, COUNT_OF(SHORTHANDS));
+    if (meant)
+        return job_reading_refuse(reading, node, "`%s`: did you mean @%s?", text, meant);
+    text = arena_text(reading->value.arena, bytes_of(text, ascii_trimmed_size(text))); // a block ends in \n
+    switch (shorthand_read(text, &trigger->period_ms, &error)) {
     case SHORTHAND_EVERY:
-        trigger.kind = DEFINITION_EVERY;
-        trigger.anchor_ms = choose_anchor_ms(reading, trigger.period_ms);
-        break;
+        trigger->kind = DEFINITION_EVERY;
+        choose_anchor(reading);
+        return true;
     case SHORTHAND_BOOT:
-        trigger.kind = DEFINITION_BOOT;
-        break;
+        trigger->kind = DEFINITION_BOOT;
+        return true;
     case SHORTHAND_REFUSED:
         return job_trigger_refuse(reading, node->place, &error);
     default:
+        trigger->expression = text;
         reading->job->needs_zone = true;
+        return true;
     }
-    if (trigger.kind != DEFINITION_CRON)
-        trigger.expression = NULL;
-    return add_trigger(reading, node, trigger);
 }
 
-// From where the period counts: from an instant, or from the end of the run before.
-static bool read_phase(struct job_reading *reading, const struct job_file_node *map,
-                       struct definition_trigger *trigger)
+// `daily` and `weekly` are only other spellings of a cron expression.
+static bool set_time_of_day(struct job_reading *reading, int64_t second, const char *days)
 {
-    static const char *const FROM[] = {"anchor", "end"};
-    const struct job_file_node *anchor = job_file_find(map, "anchor"), *from = job_file_find(map, "from");
-    unsigned counts_from = 0;
-    if (from && !job_value_choice(&reading->value, from, FROM, COUNT_OF(FROM), &counts_from))
-        return false;
-    if (counts_from && anchor)
-        return job_reading_refuse(reading, anchor, "from the end of a run there is no anchor; choose one");
-    trigger->from_end = counts_from;
-    if (anchor || counts_from)
-        reading->job->anchored |= 1u << reading->definition->trigger_count;
-    else
-        trigger->anchor_ms = choose_anchor_ms(reading, trigger->period_ms);
-    return !anchor || job_reading_instant(reading, anchor, &trigger->anchor_ms);
-}
-
-bool job_trigger_every(struct job_reading *reading, const struct job_file_node *node)
-{
-    static const char *const KEYS[] = {"period", "anchor", "from"};
-    struct definition_trigger trigger = {.kind = DEFINITION_EVERY};
-    const struct job_file_node *period = job_reading_main(reading, node, KEYS, COUNT_OF(KEYS));
-    return period && job_value_duration(&reading->value, period, &trigger.period_ms) &&
-           read_phase(reading, node, &trigger) && add_trigger(reading, node, trigger);
-}
-
-static int compare_instants(const void *a, const void *b)
-{
-    const int64_t *left = a, *right = b;
-    return (*left > *right) - (*left < *right);
-}
-
-bool job_trigger_at(struct job_reading *reading, const struct job_file_node *node)
-{
-    size_t count = node->kind == JOB_FILE_LIST ? node->count : 1, kept = 0;
-    if (count == 0 || count > LIMIT_INSTANT_COUNT_MAX)
-        return job_reading_refuse(reading, node, "1 to %d times belong here", LIMIT_INSTANT_COUNT_MAX);
-    int64_t *instants = arena_take(reading->value.arena, count, sizeof *instants);
-    for (size_t i = 0; i < count; i++) {
-        if (!job_reading_instant(reading, node->kind == JOB_FILE_LIST ? node->items[i] : node, &instants[i]))
-            return false;
-    }
-    qsort(instants, count, sizeof *instants, compare_instants);
-    for (size_t i = 0; i < count; i++) {
-        if (kept == 0 || instants[i] != instants[kept - 1])
-            instants[kept++] = instants[i];
-    }
-    struct definition_trigger trigger = {
-        .kind = DEFINITION_AT, .instants_ms = instants, .instant_count = kept};
+    struct arena *arena = reading->value.arena;
+    const char *seconds = second % 60 ? wording_format(arena, "%d ", (int)(second % 60)) : "";
+    reading->trigger->expression =
+        wording_format(arena, "%s%d %d * * %s", seconds, (int)(second / 60 % 60), (int)(second / 3600), days);
     reading->job->needs_zone = true;
-    return add_trigger(reading, node, trigger);
+    return true;
 }
 
-bool job_trigger_expires(struct job_reading *reading, const struct job_file_node *node)
+bool job_trigger_read_daily(struct job_reading *reading, const struct job_file_node *node)
 {
-    uint64_t expires_ms;
-    bool has_at = false;
-    if (!job_value_duration(&reading->value, node, &expires_ms))
-        return false;
-    for (size_t i = 0; i < reading->definition->trigger_count; i++) {
-        if (reading->triggers[i].kind != DEFINITION_AT)
-            continue;
-        reading->triggers[i].expires_ms = expires_ms;
-        has_at = true;
-    }
-    return has_at || job_reading_refuse(reading, node, "`expires` goes with `at`, which is missing");
-}
-
-// "name" or "namespace/name", wildcards allowed, becomes "namespace/name"; `*` alone means all.
-static bool read_pattern(struct job_reading *reading, const struct job_file_node *node,
-                         const char **ret_pattern)
-{
-    static const char ALLOWED[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-*?";
     const char *text;
-    if (!job_value_text(&reading->value, node, NAME_JOB_ROOM - 1, &text))
+    int64_t second;
+    if (!job_value_text(&reading->value, node, TIME_OF_DAY_SIZE_MAX, &text))
         return false;
-    const char *slash = strchr(text, '/'), *name = slash ? slash + 1 : text;
-    size_t space_size = slash ? (size_t)(slash - text) : 0, name_size = strlen(name);
-    if (name_size == 0 || name_size > LIMIT_NAME_SIZE_MAX || strspn(name, ALLOWED) != name_size ||
-        (slash && (space_size == 0 || strspn(text, ALLOWED) != space_size)))
-        return job_reading_refuse(reading, node,
-                                  "`%.70s`: a name like deploy, usb/* or backup-? belongs here", text);
-    char whole[NAME_JOB_ROOM];
-    name_join_job("main", name, whole);
-    *ret_pattern =
-        slash || strcmp(text, "*") == 0 ? text : arena_text(reading->value.arena, bytes_of_text(whole));
-    return true;
+    if (!typed_time_parse_clock(text, &second))
+        return job_reading_refuse(reading, node, "`%s`: expected a time of day like 02:30 or 18:00", text);
+    return set_time_of_day(reading, second, "*");
 }
 
-// `join`, or [join, dead]: bit i of *ret_bits for words[i].
-static bool read_bits(struct job_reading *reading, const struct job_file_node *node, const char *const *words,
-                      size_t count, uint32_t *ret_bits)
+bool job_trigger_read_weekly(struct job_reading *reading, const struct job_file_node *node)
 {
-    size_t given = node->kind == JOB_FILE_LIST ? node->count : 1;
-    uint32_t bits = 0;
-    for (size_t i = 0; i < given; i++) {
-        unsigned index;
-        const struct job_file_node *word = node->kind == JOB_FILE_LIST ? node->items[i] : node;
-        if (!job_value_choice(&reading->value, word, words, count, &index))
-            return false;
-        bits |= 1u << index;
-    }
-    *ret_bits = bits;
-    return bits || job_reading_refuse(reading, node, "an empty list says nothing");
-}
-
-// Which nodes: `where` and `node` of a map.
-static bool read_nodes(struct job_reading *reading, const struct job_file_node *map,
-                       struct definition_trigger *trigger)
-{
-    const struct job_file_node *where = job_file_find(map, "where"), *node = job_file_find(map, "node");
-    return (!where || job_value_labels(&reading->value, where, &trigger->where)) &&
-           (!node || job_value_name(&reading->value, node, trigger->node));
-}
-
-static bool read_rate(struct job_reading *reading, const struct job_file_node *map,
-                      struct definition_trigger *trigger)
-{
-    return job_reading_span(reading, map, "quiet_for", &trigger->quiet_ms) &&
-           job_reading_span(reading, map, "throttle", &trigger->throttle_ms);
-}
-
-// `from: operators | nodes | any`, or a map of labels: nodes that have them.
-static bool read_from(struct job_reading *reading, const struct job_file_node *node,
-                      struct definition_trigger *trigger)
-{
-    unsigned index = DEFINITION_FROM_NODES;
-    if (node->kind == JOB_FILE_MAP && !job_value_labels(&reading->value, node, &trigger->where))
+    char days[TIME_OF_DAY_SIZE_MAX + 1];
+    const char *text;
+    int64_t second;
+    if (!job_value_text(&reading->value, node, TIME_OF_DAY_SIZE_MAX, &text))
         return false;
-    if (node->kind != JOB_FILE_MAP &&
-        !job_value_choice(&reading->value, node, definition_from_words, DEFINITION_FROM_COUNT, &index))
-        return false;
-    trigger->from = (enum definition_from)index;
-    return true;
+    const char *clock = text + strcspn(text, " ");
+    if (!wall_time_read_weekdays(text, days) || !typed_time_parse_clock(clock + strspn(clock, " "), &second))
+        return job_reading_refuse(
+            reading, node, "`%s`: expected days and a time like \"sun 02:30\" or \"mon-fri 07:00\"", text);
+    return set_time_of_day(reading, second, days);
 }
 
-// `NAME`, or {name: "usb/*", from: {role: gateway}, quiet_for: 10s, throttle: 1m}.
-bool job_trigger_event(struct job_reading *reading, const struct job_file_node *node)
+// `expires` is read directly after `at`, so it belongs to the last trigger.
+bool job_trigger_read_expires(struct job_reading *reading, const struct job_file_node *node)
 {
-    static const char *const KEYS[] = {"name", "from", "quiet_for", "throttle"};
-    struct definition_trigger trigger = {.kind = DEFINITION_EVENT};
-    const struct job_file_node *name = job_reading_main(reading, node, KEYS, COUNT_OF(KEYS)),
-                               *from = job_file_find(node, "from");
-    return name && read_pattern(reading, name, &trigger.name) &&
-           (!from || read_from(reading, from, &trigger)) && read_rate(reading, node, &trigger) &&
-           add_trigger(reading, node, trigger);
+    size_t count = reading->definition->trigger_count;
+    if (!count || reading->triggers[count - 1].kind != DEFINITION_AT)
+        return job_reading_refuse(reading, node, "this limit requires `at`");
+    return job_value_duration(&reading->value, node, &reading->triggers[count - 1].expires_ms);
 }
 
-static bool read_upstream(struct job_reading *reading, const struct job_file_node *node,
-                          struct definition_trigger *trigger)
+void job_trigger_print_expires(struct buffer *out, const void *record)
 {
-    size_t count = node->kind == JOB_FILE_LIST ? node->count : 1;
-    if (count == 0 || count > LIMIT_UPSTREAM_COUNT_MAX)
-        return job_reading_refuse(reading, node, "1 to %d jobs belong here", LIMIT_UPSTREAM_COUNT_MAX);
-    const char **jobs = arena_take(reading->value.arena, count, sizeof *jobs);
-    for (size_t i = 0; i < count; i++) {
-        const struct job_file_node *job = node->kind == JOB_FILE_LIST ? node->items[i] : node;
-        if (!read_pattern(reading, job, &jobs[i]))
-            return false;
-        for (size_t k = 0; k < i; k++) {
-            if (strcmp(jobs[k], jobs[i]) == 0)
-                return job_reading_refuse(reading, job, "`%s` stands here twice", job->text);
-        }
-    }
-    trigger->jobs = jobs;
-    trigger->job_count = count;
-    return true;
+    const struct definition *definition = record;
+    uint64_t expires_ms = 0;
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (definition->triggers[i].kind == DEFINITION_AT)
+            expires_ms = definition->triggers[i].expires_ms;
+    if (expires_ms)
+        yaml_writer_duration(out, expires_ms);
 }
 
-// How several jobs before this one count together.
-static bool read_join(struct job_reading *reading, const struct job_file_node *map,
-                      struct definition_trigger *trigger)
+// ---- event, file, boot, after ----
+
+static const struct job_field SOURCE = {JOB_FIELD_WORD, DEFINITION_FROM_ANY,
+                                        offsetof(struct definition_trigger, from),
+                                        sizeof(enum definition_from)};
+
+bool job_trigger_read_source(struct job_reading *reading, const struct job_file_node *node)
 {
-    static const char *const WAIT[] = {"any", "all"}, *const MATCH[] = {"due", "latest"};
-    const struct job_file_node *wait = job_file_find(map, "wait"), *match = job_file_find(map, "match");
-    unsigned all = trigger->job_count > 1, latest = 0;
-    if ((wait && !job_value_choice(&reading->value, wait, WAIT, COUNT_OF(WAIT), &all)) ||
-        (match && !job_value_choice(&reading->value, match, MATCH, COUNT_OF(MATCH), &latest)))
-        return false;
-    trigger->all = all;
-    trigger->latest = latest;
-    for (size_t i = 0; all && i < trigger->job_count; i++) {
+    reading->trigger->from = DEFINITION_FROM_NODES;
+    return node->kind == JOB_FILE_MAP ? job_value_labels(&reading->value, node, &reading->trigger->where)
+                                      : job_field_read(reading, &SOURCE, JOB_TRIGGER_SOURCES, node);
+}
+
+void job_trigger_print_source(struct buffer *out, const void *record)
+{
+    const struct definition_trigger *trigger = record;
+    if (trigger->where.count)
+        yaml_writer_labels(out, &trigger->where);
+    else
+        job_field_print(out, &SOURCE, JOB_TRIGGER_SOURCES, trigger, false);
+}
+
+bool job_trigger_check_file(struct job_reading *reading, const struct job_file_node *node)
+{
+    const struct job_file_node *match = job_file_find(node, "match");
+    return !match || !strchr(match->text, '/') ||
+           job_reading_refuse(reading, match, "`%.60s`: expected a file name pattern without /", match->text);
+}
+
+bool job_trigger_read_boot(struct job_reading *reading, const struct job_file_node *node)
+{
+    return (node->text && strcmp(node->text, "true") == 0) ||
+           job_reading_refuse(reading, node, "expected `true` or {delay: 30s}");
+}
+
+void job_trigger_print_boot(struct buffer *out, const void *record)
+{
+    (void)record;
+    buffer_add_text(out, "true");
+}
+
+bool job_trigger_check_after(struct job_reading *reading, const struct job_file_node *node)
+{
+    struct definition_trigger *trigger = reading->trigger;
+    if (!job_file_find(node, "job") == !job_file_find(node, "jobs"))
+        return job_reading_refuse(reading, node, "expected exactly one of `job` and `jobs`");
+    if (!job_file_find(node, "wait"))
+        trigger->all = trigger->job_count > 1;
+    for (size_t i = 0; trigger->all && i < trigger->job_count; i++)
         if (strpbrk(trigger->jobs[i], "*?"))
-            return job_reading_refuse(reading, map,
-                                      "to wait for all, name each job; `%s` may be any number of them",
+            return job_reading_refuse(reading, node, "to wait for all, name each job; `%s` is a pattern",
                                       trigger->jobs[i]);
-    }
     return true;
 }
 
-// `JOB`, or {job: JOB, outcome: ok | not-ok | any}, or {jobs: [A, B], wait: all | any, match: due | latest}.
-bool job_trigger_after(struct job_reading *reading, const struct job_file_node *node)
+void job_trigger_print_wait(struct buffer *out, const void *record)
 {
-    static const char *const KEYS[] = {"job", "jobs", "outcome", "wait", "match"};
-    struct definition_trigger trigger = {.kind = DEFINITION_AFTER};
-    const struct job_file_node *one = node->kind == JOB_FILE_MAP ? job_file_find(node, "job") : node;
-    const struct job_file_node *jobs = job_file_find(node, "jobs"), *outcome = job_file_find(node, "outcome");
-    unsigned index = DEFINITION_OUTCOME_OK;
-    if (!job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)))
+    const struct definition_trigger *trigger = record;
+    if (trigger->job_count > 1)
+        buffer_add_text(out, trigger->all ? "all" : "any");
+}
+
+// ---- blackouts ----
+
+static bool read_single_blackout(struct job_reading *reading, const struct job_file_node *from,
+                                 const struct job_file_node *until, struct definition_blackout *ret)
+{
+    int64_t until_ms;
+    if (!job_reading_instant(reading, from, &ret->from_ms) || !job_reading_instant(reading, until, &until_ms))
         return false;
-    if (!one == !jobs)
-        return job_reading_refuse(reading, node, "one of `job` and `jobs` belongs here");
-    if (outcome &&
-        !job_value_choice(&reading->value, outcome, definition_outcomes, DEFINITION_OUTCOME_COUNT, &index))
+    ret->length_ms = (uint64_t)(until_ms - ret->from_ms);
+    return (until_ms > ret->from_ms && ret->length_ms <= LIMIT_PERIOD_MS_MAX) ||
+           job_reading_refuse(reading, until,
+                              "`%.40s`: the end must be after the start, by at most ten years", until->text);
+}
+
+static bool read_recurring_blackout(struct job_reading *reading, const struct job_file_node *node,
+                                    struct definition_blackout *ret)
+{
+    struct preview preview = {0};
+    struct preview_error error;
+    if (!job_value_text(&reading->value, job_file_find(node, "cron"), LIMIT_CRON_SIZE_MAX,
+                        &ret->expression) ||
+        !job_value_duration(&reading->value, job_file_find(node, "for"), &ret->length_ms))
         return false;
-    trigger.outcome = (enum definition_outcome)index;
-    return read_upstream(reading, one ? one : jobs, &trigger) && read_join(reading, node, &trigger) &&
-           add_trigger(reading, node, trigger);
+    if (preview_open_cron(ret->expression, "UTC", &preview, &error))
+        return job_reading_refuse(reading, node, "column %zu: %s", error.error.column, error.error.text);
+    preview_close(&preview);
+    return true;
 }
 
-// `true`, or {delay: 30s}.
-bool job_trigger_boot(struct job_reading *reading, const struct job_file_node *node)
+bool job_trigger_check_blackout(struct job_reading *reading, const struct job_file_node *node)
 {
-    static const char *const KEYS[] = {"delay"};
-    struct definition_trigger trigger = {.kind = DEFINITION_BOOT};
-    if (node->kind != JOB_FILE_MAP && (node->kind != JOB_FILE_SCALAR || strcmp(node->text, "true") != 0))
-        return job_reading_refuse(reading, node, "`true` or {delay: 30s} belongs here");
-    return job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)) &&
-           job_reading_span(reading, node, "delay", &trigger.delay_ms) && add_trigger(reading, node, trigger);
-}
-
-// `join`, [join, dead], or {on: [leave, dead], where: {role: gateway}, node: nas}.
-bool job_trigger_member(struct job_reading *reading, const struct job_file_node *node)
-{
-    static const char *const KEYS[] = {"on", "where", "node"};
-    struct definition_trigger trigger = {.kind = DEFINITION_MEMBER, .changes = DEFINITION_MEMBER_ALL};
-    const struct job_file_node *changes = node->kind == JOB_FILE_MAP ? job_file_find(node, "on") : node;
-    return job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)) &&
-           (!changes || read_bits(reading, changes, definition_member_changes, DEFINITION_MEMBER_CHANGE_COUNT,
-                                  &trigger.changes)) &&
-           read_nodes(reading, node, &trigger) && add_trigger(reading, node, trigger);
-}
-
-// `/srv/in`, or {path: /srv/in, match: "*.csv", on: [create, change], quiet_for: 5s, throttle: 1m}.
-bool job_trigger_file(struct job_reading *reading, const struct job_file_node *node)
-{
-    static const char *const KEYS[] = {"path", "match", "on", "quiet_for", "throttle"};
-    struct definition_trigger trigger = {.kind = DEFINITION_FILE, .changes = DEFINITION_FILE_ALL};
-    const struct job_file_node *path = job_reading_main(reading, node, KEYS, COUNT_OF(KEYS)),
-                               *match = job_file_find(node, "match"), *changes = job_file_find(node, "on");
-    if (!path || (match && !job_value_text(&reading->value, match, LIMIT_TEXT_SIZE_MAX, &trigger.name)))
+    struct definition *definition = reading->definition;
+    struct definition_blackout blackout = {0};
+    const struct job_file_node *from = job_file_find(node, "from"), *until = job_file_find(node, "until");
+    bool is_recurring = job_file_find(node, "cron") && job_file_find(node, "for");
+    if (node->count != 2 || (!is_recurring && !(from && until)))
+        return job_reading_refuse(reading, node,
+                                  "expected \"EXPR for DUR\", \"TIME until TIME\", {cron: EXPR, for: DUR} or "
+                                  "{from: TIME, until: TIME}");
+    if (definition->blackout_count == LIMIT_BLACKOUT_COUNT_MAX)
+        return job_reading_refuse(reading, node, "more than %d blackouts", LIMIT_BLACKOUT_COUNT_MAX);
+    if (!(is_recurring ? read_recurring_blackout(reading, node, &blackout)
+                       : read_single_blackout(reading, from, until, &blackout)))
         return false;
-    if (match && strchr(match->text, '/'))
-        return job_reading_refuse(reading, match, "`%.60s`: a pattern of names in the directory, without /",
-                                  match->text);
-    return job_value_path(&reading->value, path, &trigger.path) &&
-           (!changes || read_bits(reading, changes, definition_file_changes, DEFINITION_FILE_CHANGE_COUNT,
-                                  &trigger.changes)) &&
-           read_rate(reading, node, &trigger) && add_trigger(reading, node, trigger);
+    definition->blackouts = job_file_extend(reading->value.arena, definition->blackouts,
+                                            &definition->blackout_count, &blackout, sizeof blackout);
+    reading->job->needs_zone = true;
+    return true;
 }
 
-// `jobs`, [jobs, machines], or {on: [jobs, machines], jobs: [backup, "night/*"], after: 10m}.
-bool job_trigger_news(struct job_reading *reading, const struct job_file_node *node)
+void job_trigger_print_blackouts(struct buffer *out, const void *record)
 {
-    static const char *const KEYS[] = {"on", "jobs", "after"};
-    struct definition_trigger trigger = {
-        .kind = DEFINITION_NEWS, .changes = DEFINITION_OF_ALL, .delay_ms = NEWS_PATIENCE_MS_DEFAULT};
-    const struct job_file_node *subjects = node->kind == JOB_FILE_MAP ? job_file_find(node, "on") : node;
-    const struct job_file_node *jobs = job_file_find(node, "jobs"), *after = job_file_find(node, "after");
-    return job_value_check_keys(&reading->value, node, KEYS, COUNT_OF(KEYS)) &&
-           (!subjects ||
-            read_bits(reading, subjects, definition_subjects, DEFINITION_SUBJECT_COUNT, &trigger.changes)) &&
-           (!jobs || read_upstream(reading, jobs, &trigger)) &&
-           (!after || job_value_duration(&reading->value, after, &trigger.delay_ms)) &&
-           add_trigger(reading, node, trigger);
+    const struct definition *definition = record;
+    for (size_t i = 0; i < definition->blackout_count; i++) {
+        const struct definition_blackout *blackout = &definition->blackouts[i];
+        buffer_add_format(out, "%s{%s: ", i ? ", " : "[", blackout->expression ? "cron" : "from");
+        if (blackout->expression) {
+            yaml_writer_value(out, blackout->expression);
+            buffer_add_text(out, ", for: ");
+            yaml_writer_duration(out, blackout->length_ms);
+        } else {
+            yaml_writer_instant(out, blackout->from_ms);
+            buffer_add_text(out, ", until: ");
+            yaml_writer_instant(out, blackout->from_ms + (int64_t)blackout->length_ms);
+        }
+        buffer_add_text(out, i + 1 == definition->blackout_count ? "}]" : "}");
+    }
 }

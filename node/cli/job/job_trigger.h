@@ -1,19 +1,31 @@
-// job_trigger.h - the keys of a job that say when: each reads one kind of trigger.
+// job_trigger.h - the functions that rows of job_keys.h use for triggers and blackouts.
 #ifndef NODE_CLI_JOB_JOB_TRIGGER_H
 #define NODE_CLI_JOB_JOB_TRIGGER_H
 
 #include "node/cli/job/job_reading.h"
 
-job_reading_key job_trigger_cron, job_trigger_every, job_trigger_at, job_trigger_expires, job_trigger_event,
-    job_trigger_after, job_trigger_boot, job_trigger_member, job_trigger_file, job_trigger_news;
+#define JOB_TRIGGER_SOURCES   "operators|nodes|any" // the words for enum definition_from
+#define JOB_TRIGGER_NO_ANCHOR INT64_MIN             // an anchor_ms that is not printed
 
-// Refuses a trigger at the column that its parser names. Options have no lines, so there it is spelled out.
+job_reading_key job_trigger_read_cron, job_trigger_read_daily, job_trigger_read_weekly,
+    job_trigger_read_expires, job_trigger_read_source, job_trigger_read_boot, job_trigger_check_every,
+    job_trigger_check_file, job_trigger_check_after, job_trigger_check_blackout;
+
+// `record` is a struct definition_trigger.
+void job_trigger_print_anchor(struct buffer *out, const void *record);
+void job_trigger_print_source(struct buffer *out, const void *record);
+void job_trigger_print_boot(struct buffer *out, const void *record);
+void job_trigger_print_wait(struct buffer *out, const void *record);
+// `record` is a struct definition.
+void job_trigger_print_expires(struct buffer *out, const void *record);
+void job_trigger_print_blackouts(struct buffer *out, const void *record);
+
+// Reports a parse error of a trigger at the right column and returns false. An option has no position in a
+// file, so there the column becomes part of the message.
 bool job_trigger_refuse(struct job_reading *reading, struct job_file_place place,
                         const struct trigger_error *error);
-// Of an `every` that is signed: is its anchor the one that is chosen where nobody writes one?
+// Returns true if the anchor of a signed `every` trigger was chosen automatically, not written by the user.
 bool job_trigger_has_chosen_anchor(const struct definition *definition,
                                    const struct definition_trigger *trigger);
-// The key that stands for a kind: "cron".
-const char *job_trigger_name(enum definition_trigger_kind kind);
 
 #endif

@@ -46,13 +46,6 @@ bool job_value_name(const struct job_value *reader, const struct job_file_node *
     return true;
 }
 
-bool job_value_path(const struct job_value *reader, const struct job_file_node *node, const char **ret_path)
-{
-    return job_value_text(reader, node, LIMIT_TEXT_SIZE_MAX, ret_path) &&
-           (node->text[0] == '/' || job_file_refuse(reader->error, node->place,
-                                                    "`%.60s`: a path from / on belongs here", node->text));
-}
-
 bool job_value_refuse(const struct job_value *reader, const struct job_file_node *node,
                       const struct trigger_error *error)
 {
@@ -77,16 +70,28 @@ static bool parse_digits(const char *text, uint64_t most, uint64_t *ret_number, 
     return c > text;
 }
 
-bool job_value_number(const struct job_value *reader, const struct job_file_node *node, uint64_t most,
-                      uint64_t *ret_number)
+bool job_value_number(const struct job_value *reader, const struct job_file_node *node, uint64_t min,
+                      uint64_t max, uint64_t *ret_number)
 {
     const char *text, *end;
     if (!job_value_text(reader, node, LIMIT_TEXT_SIZE_MAX, &text))
         return false;
-    if (!parse_digits(text, most, ret_number, &end) || *end)
-        return job_file_refuse(reader->error, node->place,
-                               "`%.40s`: a whole number from 0 to %llu belongs here", text,
-                               (unsigned long long)most);
+    return (parse_digits(text, max, ret_number, &end) && !*end && *ret_number >= min) ||
+           job_file_refuse(reader->error, node->place, "`%.40s`: expected a whole number from %llu to %llu",
+                           text, (unsigned long long)min, (unsigned long long)max);
+}
+
+bool job_value_percent(const struct job_value *reader, const struct job_file_node *node,
+                       uint32_t *ret_percent)
+{
+    const char *text, *end;
+    uint64_t number;
+    if (!job_value_text(reader, node, LIMIT_TEXT_SIZE_MAX, &text))
+        return false;
+    if (!parse_digits(text, 100, &number, &end) || (strcmp(end, "%") != 0 && strcmp(text, "0") != 0))
+        return job_file_refuse(reader->error, node->place, "`%.40s`: expected a share from 0%% to 100%%",
+                               text);
+    *ret_percent = (uint32_t)number;
     return true;
 }
 
@@ -117,43 +122,23 @@ bool job_value_size(const struct job_value *reader, const struct job_file_node *
     return true;
 }
 
-bool job_value_factor(const struct job_value *reader, const struct job_file_node *node, uint32_t *ret_milli)
+bool job_value_milli(const struct job_value *reader, const struct job_file_node *node, uint64_t min,
+                     uint64_t max, uint32_t *ret_milli)
 {
-    const char *text, *end;
-    uint64_t whole, part = 0;
-    if (!job_value_text(reader, node, LIMIT_TEXT_SIZE_MAX, &text))
-        return false;
-    bool is_read = parse_digits(text, 100, &whole, &end);
-    if (is_read && *end == '.') {
-        const char *digits = end + 1;
-        is_read = parse_digits(digits, 999, &part, &end) && end - digits <= 3;
-        for (size_t i = is_read ? (size_t)(end - digits) : 3; i < 3; i++)
-            part *= 10;
-    }
-    if (!is_read || *end || whole < 1 || whole * 1000 + part > 100000)
-        return job_file_refuse(reader->error, node->place,
-                               "`%.40s`: a number from 1 to 100 like 2 or 1.5 belongs here", text);
-    *ret_milli = (uint32_t)(whole * 1000 + part);
-    return true;
-}
-
-bool job_value_choice(const struct job_value *reader, const struct job_file_node *node,
-                      const char *const *words, size_t count, unsigned *ret_index)
-{
-    char allowed[128] = "";
     const char *text;
+    uint64_t milli = 0;
     if (!job_value_text(reader, node, LIMIT_TEXT_SIZE_MAX, &text))
         return false;
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(text, words[i]) == 0) {
-            *ret_index = (unsigned)i;
-            return true;
-        }
-        size_t used = strlen(allowed);
-        const char *joint = i + 1 == count ? " or " : ", ";
-        snprintf(allowed + used, sizeof allowed - used, "%s%s", i ? joint : "", words[i]);
-    }
-    return job_file_refuse(reader->error, node->place, "`%.40s`: write %s", text, allowed);
+    for (; *text >= '0' && *text <= '9' && milli <= max; text++)
+        milli = milli * 10 + (uint64_t)(*text - '0') * 1000;
+    if (*text == '.' && text[1])
+        for (unsigned worth = 100; *++text >= '0' && *text <= '9' && worth; worth /= 10)
+            milli += (uint64_t)(*text - '0') * worth;
+    if (*text || milli < min || milli > max)
+        return job_file_refuse(reader->error, node->place, "`%.40s`: expected a number from %g to %g",
+                               node->text, (double)min / 1000, (double)max / 1000);
+    *ret_milli = (uint32_t)milli;
+    return true;
 }
 
 // Unlike job_value_text, it may be empty.
@@ -283,7 +268,7 @@ bool job_value_check_keys(const struct job_value *reader, const struct job_file_
             return job_file_refuse(reader->error, map->entries[i].place,
                                    "there is no key `%.60s`; did you mean `%s`?", key, near);
         return job_file_refuse(reader->error, map->entries[i].place,
-                               "this version does not know `%.60s`; `katydid help apply` lists the keys",
+                               "this version does not know `%.60s`; `katydid help job-file` lists the keys",
                                key);
     }
     return true;

@@ -19,22 +19,20 @@ bool job_value_text(const struct job_value *reader, const struct job_file_node *
                     const char **ret_text) WARN_UNUSED; // not empty
 bool job_value_name(const struct job_value *reader, const struct job_file_node *node,
                     char ret_name[NAME_ROOM]) WARN_UNUSED;
-bool job_value_path(const struct job_value *reader, const struct job_file_node *node,
-                    const char **ret_path) WARN_UNUSED;
-bool job_value_number(const struct job_value *reader, const struct job_file_node *node, uint64_t most,
-                      uint64_t *ret_number) WARN_UNUSED;
+bool job_value_number(const struct job_value *reader, const struct job_file_node *node, uint64_t min,
+                      uint64_t max, uint64_t *ret_number) WARN_UNUSED;
+// Reads "0%" to "100%", or "0".
+bool job_value_percent(const struct job_value *reader, const struct job_file_node *node,
+                       uint32_t *ret_percent) WARN_UNUSED;
 // 0 is refused.
 bool job_value_duration(const struct job_value *reader, const struct job_file_node *node,
                         uint64_t *ret_ms) WARN_UNUSED;
 // "4096", "64K", "1M", "2G": bytes, in powers of 1,024.
 bool job_value_size(const struct job_value *reader, const struct job_file_node *node, uint64_t most,
                     uint64_t *ret_bytes) WARN_UNUSED;
-// "2" or "1.5", as thousandths; 1 to 100.
-bool job_value_factor(const struct job_value *reader, const struct job_file_node *node,
-                      uint32_t *ret_milli) WARN_UNUSED;
-// The index of the word in `words`.
-bool job_value_choice(const struct job_value *reader, const struct job_file_node *node,
-                      const char *const *words, size_t count, unsigned *ret_index) WARN_UNUSED;
+// Reads a decimal number like "2" or "1.5". The result and both bounds are in thousandths.
+bool job_value_milli(const struct job_value *reader, const struct job_file_node *node, uint64_t min,
+                     uint64_t max, uint32_t *ret_milli) WARN_UNUSED;
 bool job_value_texts(const struct job_value *reader, const struct job_file_node *node, size_t most,
                      const char *const **ret_texts, size_t *ret_count) WARN_UNUSED;
 bool job_value_labels(const struct job_value *reader, const struct job_file_node *node,

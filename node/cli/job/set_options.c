@@ -1,10 +1,10 @@
 #include "node/cli/job/set_options.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/job/add_options.h"
 #include "node/cli/job/job_change.h"
+#include "node/cli/job/job_keys.h"
 #include "node/cli/job/job_time.h"
 #include "node/cli/job/job_yaml.h"
 #include "node/cli/job/zone_file.h"
@@ -15,11 +15,6 @@
 // Keys that stand in place of each other.
 static const char *const TIMES[] = {"cron", "daily", "weekly", "every", "at", NULL};
 static const char *const COMMANDS[] = {"run", "shell", NULL};
-
-// Where one value may stand for a map, the key that it has in it.
-static const struct {
-    const char *key, *main;
-} MAINS[] = {{"group", "name"}, {"catch_up", "run"}};
 
 static struct job_file_entry *find_entry(const struct job_file_node *map, const char *key)
 {
@@ -48,12 +43,7 @@ static void put_key(struct arena *arena, struct job_file_node *map, const struct
 
 static int refuse_unset(const struct command_line *line, const char *typed)
 {
-    const struct command *command = line->command;
-    const char **names = base_alloc(command->option_count, sizeof *names);
-    for (size_t i = 0; i < command->option_count; i++)
-        names[i] = command->options[i].name;
-    const char *near = nearest_find(typed, names, command->option_count);
-    free(names);
+    const char *near = command_line_nearest_option(line->command, typed);
     if (near && strcmp(near, typed) != 0)
         return print_usage("--unset %.60s: there is no such option; did you mean %s?", typed, near);
     return print_usage(
@@ -96,18 +86,6 @@ static void remove_rivals(struct job_file_node *job, const struct job_file_node 
             remove_key(job, *key);
 }
 
-static struct job_file_node *as_map(struct arena *arena, const struct job_file_entry *entry)
-{
-    for (size_t i = 0; entry->value->kind == JOB_FILE_SCALAR && i < COUNT_OF(MAINS); i++) {
-        if (strcmp(entry->key, MAINS[i].key) != 0)
-            continue;
-        struct job_file_node *map = job_file_map(arena);
-        job_file_set(arena, map, MAINS[i].main, entry->value);
-        return map;
-    }
-    return entry->value;
-}
-
 static int lay_over(struct arena *arena, const struct job_file_entry *change, struct job_file_node *job)
 {
     struct job_file_entry *had = find_entry(job, change->key);
@@ -115,7 +93,7 @@ static int lay_over(struct arena *arena, const struct job_file_entry *change, st
         return print_failure("it has several `%s`, and the options do not say which; `katydid edit` can",
                              change->key);
     if (!had || change->value->kind != JOB_FILE_MAP ||
-        (had->value = as_map(arena, had))->kind != JOB_FILE_MAP) {
+        (had->value = job_keys_expand(job_keys_find(had->key), had->value, arena))->kind != JOB_FILE_MAP) {
         put_key(arena, job, change);
         return COMMAND_DONE;
     }

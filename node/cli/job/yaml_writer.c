@@ -5,13 +5,12 @@
 #include <string.h>
 #include <strings.h>
 
-#include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/core/calendar/duration.h"
 #include "node/core/calendar/instant.h"
 #include "node/core/calendar/trigger_error.h"
 
-#define INDENT "    "
+#define NESTED_LINE "\n      " // starts a line below a key of a job
 
 // "90s", "2h30m": digits and units that no YAML reader takes for a number.
 static bool is_duration(const char *text)
@@ -91,21 +90,13 @@ void yaml_writer_values(struct buffer *out, const char *const *texts, size_t cou
         buffer_add_text(out, i ? ", " : "[");
         yaml_writer_value(out, texts[i]);
     }
-    buffer_add_text(out, "]");
+    buffer_add_text(out, count ? "]" : "");
 }
 
-void yaml_writer_key(struct buffer *out, const char *key)
+void yaml_writer_text(struct buffer *out, const char *text)
 {
-    buffer_add_format(out, INDENT "%s: ", key);
-}
-
-void yaml_writer_text(struct buffer *out, const char *key, const char *text)
-{
-    if (!text || !text[0])
-        return;
-    yaml_writer_key(out, key);
-    yaml_writer_value(out, text);
-    buffer_add_text(out, "\n");
+    if (text && text[0])
+        yaml_writer_value(out, text);
 }
 
 // Whole lines of printable ASCII, none of which could be taken for indentation or a comment.
@@ -122,34 +113,22 @@ static bool is_block(const char *text)
     return count > 1;
 }
 
-void yaml_writer_lines(struct buffer *out, const char *key, const char *text)
+void yaml_writer_lines(struct buffer *out, const char *text)
 {
     if (!text || !is_block(text)) {
-        yaml_writer_text(out, key, text);
+        yaml_writer_text(out, text);
         return;
     }
-    yaml_writer_key(out, key);
-    buffer_add_text(out, "|\n");
-    for (size_t size; *text; text += size) {
-        size = strcspn(text, "\n") + 1;
-        buffer_add_text(out, INDENT "  ");
-        buffer_add(out, text, size);
-    }
+    buffer_add_text(out, "|");
+    for (; *text; text = strchr(text, '\n') + 1)
+        buffer_add_format(out, NESTED_LINE "%.*s", (int)strcspn(text, "\n"), text);
 }
 
-void yaml_writer_duration(struct buffer *out, const char *key, uint64_t ms)
+void yaml_writer_duration(struct buffer *out, uint64_t ms)
 {
     char text[DURATION_TEXT_SIZE];
-    if (ms == 0)
-        return;
     duration_print(ms, text);
-    yaml_writer_text(out, key, text);
-}
-
-void yaml_writer_number(struct buffer *out, const char *key, uint64_t number)
-{
-    if (number)
-        buffer_add_format(out, INDENT "%s: %" PRIu64 "\n", key, number);
+    yaml_writer_value(out, text);
 }
 
 void yaml_writer_labels(struct buffer *out, const struct labels *labels)
@@ -160,7 +139,7 @@ void yaml_writer_labels(struct buffer *out, const struct labels *labels)
         buffer_add_text(out, ": ");
         yaml_writer_value(out, labels->items[i].value);
     }
-    buffer_add_text(out, "}");
+    buffer_add_text(out, labels->count ? "}" : "");
 }
 
 void yaml_writer_instant(struct buffer *out, int64_t at_ms)
@@ -170,40 +149,12 @@ void yaml_writer_instant(struct buffer *out, int64_t at_ms)
     yaml_writer_value(out, text);
 }
 
-void yaml_writer_entry(struct buffer *out, size_t *shown, const char *key)
+void yaml_writer_pairs(struct buffer *out, const struct definition_pair *pairs, size_t count)
 {
-    buffer_add_format(out, "%s%s: ", (*shown)++ ? ", " : "{", key);
-}
-
-void yaml_writer_text_entry(struct buffer *out, size_t *shown, const char *key, const char *text)
-{
-    if (!text || !text[0])
-        return;
-    yaml_writer_entry(out, shown, key);
-    yaml_writer_value(out, text);
-}
-
-void yaml_writer_span_entry(struct buffer *out, size_t *shown, const char *key, uint64_t ms)
-{
-    char text[DURATION_TEXT_SIZE];
-    duration_print(ms, text);
-    yaml_writer_text_entry(out, shown, key, ms ? text : NULL);
-}
-
-void yaml_writer_labels_entry(struct buffer *out, size_t *shown, const char *key, const struct labels *labels)
-{
-    if (!labels->count)
-        return;
-    yaml_writer_entry(out, shown, key);
-    yaml_writer_labels(out, labels);
-}
-
-void yaml_writer_bits_entry(struct buffer *out, size_t *shown, uint32_t bits, const char *const *words)
-{
-    size_t listed = 0;
-    yaml_writer_entry(out, shown, "on");
-    for (size_t i = 0; bits >> i; i++)
-        if (bits >> i & 1)
-            buffer_add_format(out, "%s%s", listed++ ? ", " : "[", words[i]);
-    buffer_add_text(out, "]");
+    for (size_t i = 0; i < count; i++) {
+        buffer_add_text(out, NESTED_LINE);
+        yaml_writer_value(out, pairs[i].key);
+        buffer_add_text(out, ": ");
+        yaml_writer_value(out, pairs[i].value);
+    }
 }

@@ -1,0 +1,195 @@
+#include "node/cli/help_topics.h"
+
+#include <string.h>
+
+#include "node/cli/job/job_keys.h"
+
+static const struct command_option TRIGGERS[] = {
+    {"--cron EXPR",
+     .help = "a cron schedule. Also accepts names (Monday), L, W, #, and H or 0~59 for a value derived "
+             "from the job name. As in cron, 0 6 13 * FRI means every 13th and every Friday; write +FRI to "
+             "require both",
+     .heading = "Triggers"},
+    {"--daily, --weekly", .help = "simpler ways to write common cron schedules"},
+    {"--every DUR", .help = "a fixed interval; with --every-from end, a pause between runs"},
+    {"--at TIME", .help = "once"},
+    {"--event NAME",
+     .help = "`katydid emit NAME` was run; at most 60 starts an hour unless --throttle sets the rate"},
+    {"--file PATH", .help = "a file changed; requires --node or --spread all"},
+    {"--boot", .help = "the machine booted; requires --node or --spread all"},
+    {"--member CHANGE", .help = "a node joined, left or was declared dead"},
+    {"--after JOB", .help = "another job finished; see `katydid help dependencies`"},
+    {0},
+};
+
+static const struct command_option DISCIPLINES[] = {
+    {"priority",
+     .help = "the default: highest --priority first. Every 30s of waiting adds one point; priority:1m "
+             "changes that step. Preempts only jobs with --preemptible yes",
+     .heading = "Queue disciplines"},
+    {"fifo", .help = "earliest due time first"},
+    {"sjf", .help = "shortest job first, by --length or by past runs"},
+    {"srtf", .help = "shortest remaining time first; preempts unless a job has --preemptible no"},
+    {"round-robin",
+     .help = "runs take turns in slices of 1s; round-robin:2s changes the slice. Preempts like srtf"},
+    {"weighted", .help = "smallest share of the node's resources, divided by priority, first"},
+    {0},
+};
+
+static const struct command_option DESTINATIONS[] = {
+    {"https://...", .help = "POST plain text with a Title header, as ntfy expects; URLs need curl",
+     .heading = "Destinations"},
+    {"slack:URL", .help = "POST JSON to a Slack-compatible webhook"},
+    {"mailto:ADDRESS", .help = "send mail with the local sendmail"},
+    {"smtp://[USER:PASSWORD@]HOST[:PORT]/ADDRESS",
+     .help = "send mail through this server; also smtps://. A password is sent only over TLS"},
+    {"heartbeat:URL",
+     .help = "GET this URL every 5 minutes (--every), for a dead man's switch such as Healthchecks"},
+    {"exec:/PATH",
+     .help = "run a program with the title as its argument and the text on standard input; it also gets "
+             "KATYDID_NEWS_KIND and KATYDID_NEWS_SUBJECT"},
+    {"file:/PATH", .help = "read the destination from this file on the sending node, to keep it secret"},
+    {0},
+};
+
+static const struct command_option VARIABLES[] = {
+    {"PATH", .help = "/usr/local/sbin, /usr/local/bin, /usr/sbin, /usr/bin, /sbin, /bin",
+     .heading = "Set for every run"},
+    {"HOME, USER, LOGNAME", .help = "those of the job's user"},
+    {"SHELL, LANG", .help = "/bin/sh and C.UTF-8"},
+    {"KATYDID_JOB", .help = "the job, as NAMESPACE/NAME"},
+    {"KATYDID_RUN", .help = "the run id"},
+    {"KATYDID_NODE", .help = "the name of the node"},
+    {"KATYDID_ATTEMPT", .help = "the attempt number, starting at 1"},
+    {"KATYDID_DUE", .help = "the due time, or the time of the event or manual request, in UTC"},
+    {"KATYDID_CAUSE",
+     .help = "why the run started: schedule, catch-up, backfill, order (a manual run), event, after, boot, "
+             "member, file or news (an alert)"},
+    {"KATYDID_TRIGGER",
+     .help = "the trigger that fired, like cron */5 * * * * or event deploy; order for a manual run"},
+    {"KATYDID_SHARD", .help = "with --shards N or --spread N: the number of this task, starting at 0",
+     .heading = "Set for some runs"},
+    {"KATYDID_SHARDS", .help = "with --shards N or --spread N: the number of tasks"},
+    {"KATYDID_EVENT", .help = "the event, as NAMESPACE/NAME"},
+    {"KATYDID_EVENT_FROM", .help = "the operator or node that emitted the event"},
+    {"KATYDID_EVENT_DATA",
+     .help = "the event's data; not set with --stdin event or if the data contains a zero byte"},
+    {"KATYDID_FILE", .help = "the changed files, one path per line, escaped for `printf %b`"},
+    {"KATYDID_FILE_CHANGE", .help = "create, change, remove or move, one line per file"},
+    {"KATYDID_FILE_MORE", .help = "how many more files changed than fit in the list"},
+    {"KATYDID_MEMBER", .help = "the node that joined, left or died"},
+    {"KATYDID_MEMBER_CHANGE", .help = "join, leave or dead"},
+    {"KATYDID_BOOT", .help = "with a boot trigger: the kernel's boot id"},
+    {"KATYDID_UPSTREAM_JOB", .help = "the upstream jobs that triggered the run, separated by spaces"},
+    {"KATYDID_UPSTREAM_OUTCOME", .help = "their outcomes, in the same order"},
+    {"KATYDID_UPSTREAM_RUNS", .help = "their run ids, or - where there is none"},
+    {"KATYDID_UPSTREAM_DUE", .help = "their due times, or - where there is none"},
+    {"KATYDID_NEWS, KATYDID_PROGRAM, KATYDID_DIR",
+     .help = "for alert channels: the alert, the katydid binary and the data directory"},
+    {"KATYDID_DIR", .help = "the default for --dir", .heading = "Read by the katydid command"},
+    {"KATYDID_KEYS", .help = "the default for --keys"},
+    {"KATYDID_PASSPHRASE", .help = "the passphrase for your keys, instead of a prompt"},
+    {"VISUAL, EDITOR", .help = "the editor for `katydid edit`"},
+    {"NO_COLOR, COLUMNS", .help = "turn off color; set the output width"},
+    {0},
+};
+
+static const struct command_option EXIT_CODES[] = {
+    {"0", .help = "success", .heading = "Exit codes"},
+    {"1", .help =
+              "the command failed or was refused. Also: `status` or `doctor` found a problem, or the run of "
+              "`run --wait` did not succeed"},
+    {"2", .help = "usage error: an unknown command or option, or an invalid value"},
+    {"3", .help = "no agent is reachable in the data directory (--dir)"},
+    {"4",
+     .help = "not found: there is no such job, run, node, operator or alert channel, or nothing to import"},
+    {"5", .help =
+              "partial result: the output is valid but may be incomplete, because a node that may hold more "
+              "history is offline or did not answer. For `import`: something could not be converted"},
+    {0},
+};
+
+const struct help_topic help_topics[] = {
+    {"triggers", "when jobs run: schedules, events and catching up",
+     "A job has 1 to 16 triggers and runs whenever one of them fires. `katydid next JOB` shows its "
+     "next due times.\n\n"
+     "If no node could start a scheduled run, the last missed due time is run late, but only "
+     "within the catch-up window. By default the window is the interval of the schedule, at most "
+     "1h. Older due times are recorded as missed. For example, --catch-up last:12h widens the "
+     "window, all:12h runs every due time in it, and none turns catching up off.\n",
+     TRIGGERS},
+    {"dependencies", "running jobs after other jobs",
+     "A job with --after JOB (or --depends-on JOB) runs each time that upstream job succeeds. "
+     "--outcome not-ok reacts to any other outcome, including skipped and missed runs, and "
+     "--outcome any to all of them. A run that will be retried has no outcome yet.\n\n"
+     "  katydid add upload --after backup -- /usr/local/bin/upload\n"
+     "  katydid add prune --after backup-a --after backup-b -- /usr/local/bin/prune\n"
+     "  katydid add report --after \"*\" --outcome not-ok -- /usr/local/bin/report\n\n"
+     "With several upstream jobs, the job waits for all of them, and their runs must have the same "
+     "due time or the same cause. Jobs that are scheduled at different times never match: give "
+     "them one schedule or a common upstream job. --match latest instead runs whenever one "
+     "finishes and the latest outcome of each fits. --wait any runs after each of them, and is "
+     "required to combine a wildcard with other jobs.\n\n"
+     "Each upstream job starts a downstream job at most 60 times an hour, and results older than "
+     "1h (the catch-up window) start nothing. In a job file, write `after: {jobs: [a, b]}` to wait "
+     "for both; `after: [a, b]` is two separate triggers.\n",
+     NULL},
+    {"queues", "concurrency limits and the order of waiting runs",
+     "A node runs up to 4 jobs per CPU core at once (`agent --slots`). Other runs wait in its "
+     "queue, as do runs whose --demand for resources cannot be met yet. `katydid queue` shows "
+     "them. A run that waits longer than --wait-limit is given up.\n\n"
+     "--max-parallel (or --concurrency) limits the concurrent runs of one job, and --busy decides "
+     "what happens to a run over that limit. --group shares a limit among several jobs across the "
+     "fleet.\n\n"
+     "The queue discipline decides which run goes first. Set it for the fleet with `katydid queue "
+     "--set`, or for one node with `agent --queue`. A preempted run is frozen and continues later; "
+     "frozen time does not count as run time.\n",
+     DISCIPLINES},
+    {"alerts", "notifications about failed jobs and offline nodes",
+     "An alert channel sends a message when a job starts failing, is missed or is blocked, or when "
+     "a node has been offline for 10 minutes (--after). It sends a reminder every day and a "
+     "message on recovery.\n\n"
+     "  katydid notify add phone https://ntfy.sh/my-alerts-x7\n"
+     "  katydid notify add mail mailto:ops@example.org --job \"night/*\"\n\n"
+     "Any node can send, and failed deliveries are retried. During a network partition, each side "
+     "reports the other as offline. A channel is a job named notify/NAME, so `pause`, `runs`, "
+     "`logs` and `export` work on it.\n",
+     DESTINATIONS},
+    {"job-file", "the YAML format for apply, check and export",
+     "A job file defines jobs in YAML. `katydid check FILE` validates it, `katydid apply FILE` "
+     "applies it, and `katydid export` prints existing jobs in this format.\n\n"
+     "  katydid: 1\n"
+     "  defaults: {zone: Europe/Berlin, user: ops}    # for every job below\n"
+     "  jobs:\n"
+     "    backup:\n"
+     "      daily: \"02:30\"                            # or cron: \"30 2 * * *\"\n"
+     "      node: nas\n"
+     "      run: [/usr/local/bin/backup, /srv]        # a program and its arguments\n"
+     "      time_limit: 2h\n"
+     "      retry: {times: 3, delay: 10m}\n"
+     "    sensor:\n"
+     "      every: 5m\n"
+     "      where: {role: sensor}\n"
+     "      spread: all\n"
+     "      shell: read-sensor >> ~/readings          # or a line for /bin/sh\n\n"
+     "A job needs at least one trigger and exactly one of `run` and `shell`. Without `zone`, times "
+     "are in UTC. Unknown keys are errors. Most keys match an option of `katydid help add`.\n\n"
+     "Below, `retry.delay` means the key `delay` in the map under `retry`. A plain value is short "
+     "for the first nested key: `retry: 3` means `retry: {times: 3}`.\n",
+     job_keys_top_level},
+    {"environment", "the environment variables that a job gets",
+     "A job does not inherit the agent's environment. It gets the variables below and those set "
+     "with --env, which can override all but the KATYDID_ ones.\n",
+     VARIABLES},
+    {"exit-codes", "what the exit codes of katydid mean",
+     "All commands use the same exit codes. Error messages go to standard error.\n", EXIT_CODES},
+    {0},
+};
+
+const struct help_topic *help_topics_find(const char *name)
+{
+    for (const struct help_topic *topic = help_topics; topic->name; topic++)
+        if (strcmp(topic->name, name) == 0)
+            return topic;
+    return NULL;
+}
