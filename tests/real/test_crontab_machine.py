@@ -142,7 +142,7 @@ class Machine(story.Story):
         self.put("/var/spool/copy/eve", "@daily root id\n", 0o600)
         for folder in (f"{SPOOL}/.", "/var/spool/copy"):
             self.assertIn("whose files", self.imported(folder, status=fleet.USAGE).stderr)
-        self.assertIn("whose anacrontab", self.node.run("import", "anacron", f"{SPOOL}/eve", status=fleet.USAGE).stderr)
+        self.assertIn("name their user with --user", self.node.run("import", "anacron", f"{SPOOL}/eve", status=fleet.USAGE).stderr)
         self.assertIn("one.eve.smith.backup:", self.imported(SPOOL, "--node", "one").stdout)
         self.assertIn("one.eve-smith.backup:",
                       self.imported("-", "--user", "eve.smith", "--node", "one", stdin="@daily backup\n").stdout)

@@ -203,17 +203,18 @@ static void forget_import(void)
 static const struct definition *import_as(const char *dialect, const char *machine, const char *text)
 {
     struct job_file_error error;
-    struct crontab_job_source source = {crontab_dialect_find(dialect), "x", "ops", machine,
-                                        .zone = "Europe/Berlin"};
+    struct crontab_job_source source = {crontab_dialect_find(dialect), "x", "ops",
+                                        .machine = &import.result.machine};
     forget_import();
-    source.session = crontab_job_read_session(source.dialect, false, &import.arena);
+    carried_init(&import.result, (struct carried_machine){machine, machine, "Europe/Berlin", false});
+    source.session = crontab_job_read_session(source.dialect, false, &import.result.arena);
     crontab_import_text(&import, &source, bytes_of_text(text));
-    job_defaults_print_file(buffer_view(&import.yaml), &file);
+    job_defaults_print_file(buffer_view(&import.result.yaml), &file);
     if (!job_set_add(&set, buffer_view(&file), &(struct job_schema_context){0}, &error))
         fail_msg("%zu:%zu %s\n%.*s", error.place.line, error.place.column, error.text, (int)file.size,
                  (const char *)file.data);
     buffer_add_u8(&file, 0);
-    buffer_add_u8(&import.notes, 0);
+    buffer_add_u8(&import.result.advice, 0);
     assert_int_equal(set.job_count, import.job_count);
     for (size_t i = 0; i < set.job_count; i++) {
         const struct hash made = definition_content(&import.jobs[i].definition),
@@ -234,7 +235,7 @@ static void an_import_is_a_job_file(void **state)
     assert_int_equal(import.line_count, 9);
     assert_int_equal(import.job_count, 4);
     assert_int_equal(import.setting_count, 4);
-    assert_int_equal(import.left_count, 1);
+    assert_int_equal(import.result.left_count, 1);
     assert_string_equal(first->name, "nas.ops.tar");
     assert_string_equal(first->user, "ops");
     assert_string_equal(first->node, "nas");
@@ -264,7 +265,7 @@ static void settings_mean_what_the_daemon_makes_of_them(void **state)
     (void)state;
     static const char TEXT[] = "MAILTO=a\nCRON_TZ=UTC\nRANDOM_DELAY=5\n0 9 * * * x\n";
     assert_string_equal(import_as("debian", "nas", TEXT)->zone, "Europe/Berlin");
-    assert_non_null(strstr((const char *)import.notes.data, "ignores CRON_TZ"));
+    assert_non_null(strstr((const char *)import.result.advice.data, "ignores CRON_TZ"));
     assert_int_equal(set.jobs[0].definition.jitter_ms, 0);
     assert_string_equal(import_as("cronie", "nas", TEXT)->zone, "UTC");
     assert_int_equal(set.jobs[0].definition.jitter_ms, 300000);
@@ -272,7 +273,7 @@ static void settings_mean_what_the_daemon_makes_of_them(void **state)
     assert_true(job->busy == DEFINITION_BUSY_SKIP && job->gap == DEFINITION_GAP_SKIP &&
                 !job->environment_count);
     import_as("debian", "nas", "MAILTO=\n@daily x\n");
-    assert_non_null(strstr((const char *)import.notes.data, "may never have run"));
+    assert_non_null(strstr((const char *)import.result.advice.data, "may never have run"));
     assert_int_equal(import_as("supercronic", "nas", "@daily x\nA=b\n")->environment_count, 1);
 }
 
@@ -281,7 +282,7 @@ static void starts_that_summer_time_puts_together_are_noted(void **state)
     (void)state;
     import_as("debian", "nas", "0 2 * * * a\n0 2,3 * * * b\n30 2,3 * * * c\n0 * * * * d\n");
     assert_string_equal(
-        (const char *)import.notes.data,
+        (const char *)import.result.advice.data,
         "x:2: when summer time begins cron starts it more than once at a time, and katydid once\n");
 }
 

@@ -1,5 +1,5 @@
-// `import`: a job file on stdout from the crontabs of a machine, and on stderr what was not carried over.
-// For what is no crontab it finds out the machine and leaves the rest to import_others.h.
+// `import`: converts crontabs, systemd timers, anacrontabs or CronJobs. Prints a job file on stdout, and on
+// stderr what could not be converted.
 #include <dirent.h>
 #include <errno.h>
 #include <limits.h>
@@ -14,10 +14,12 @@
 #include "node/cli/agent/trust.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/import_old.h"
-#include "node/cli/commands/import_others.h"
+#include "node/cli/job/anacrontab.h"
+#include "node/cli/job/cronjob.h"
 #include "node/cli/job/crontab_place.h"
 #include "node/cli/job/job_defaults.h"
 #include "node/cli/job/run_parts.h"
+#include "node/cli/job/unit_import.h"
 #include "node/cli/job/wording.h"
 #include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
@@ -130,9 +132,9 @@ static void tell_of_persons(struct task *task, const char *spool)
     struct dirent **entries;
     int count = spool ? scandir(spool, &entries, is_listed, alphasort) : -1;
     if (count > 0)
-        crontab_import_note(&task->import,
-                            "users have crontabs too, like %s: `katydid import crontab %s` takes all",
-                            entries[0]->d_name, spool);
+        carried_advise(&task->import.result,
+                       "users have crontabs too, like %s: `katydid import crontab %s` takes all",
+                       entries[0]->d_name, spool);
     for (int i = 0; i < count; i++)
         free(entries[i]);
     if (count >= 0)
@@ -244,17 +246,6 @@ static int take_sources(struct task *task)
 
 // ---- what came of it ----
 
-static void print_notes(struct bytes notes)
-{
-    for (size_t count = 0; notes.size && count < NOTES_SHOWN_MAX; count++) {
-        size_t size = (size_t)((const uint8_t *)memchr(notes.data, '\n', notes.size) - notes.data);
-        print_notice("%.*s", (int)size, (const char *)notes.data);
-        notes = bytes_of(notes.data + size + 1, notes.size - size - 1);
-    }
-    if (notes.size)
-        print_notice("there are more such notes; --diff shows each at its line");
-}
-
 static bool has_running_lines(const struct crontab_import *import)
 {
     for (size_t i = 0; i < import->job_count; i++)
@@ -279,34 +270,56 @@ static void tell_of_old(const struct task *task)
             "cron goes on running these lines; after apply the same command with --disable-old ends that");
 }
 
-// What was left is said too, so that it is seen even when the file goes straight into `apply -`.
-static int print_result(const struct task *task)
+static void print_jobs(const struct command_line *line, const struct carried *result)
 {
-    const struct crontab_import *import = &task->import;
     struct buffer file = {0};
-    if (command_line_has(task->line, "diff")) {
-        print_lines(buffer_view(&import->map));
-        putchar('\n');
+    if (command_line_has(line, "diff")) {
+        print_lines(buffer_view(&result->map));
     } else {
-        job_defaults_print_file(buffer_view(&import->yaml), &file);
+        job_defaults_print_file(buffer_view(&result->yaml), &file);
         fwrite(file.data, 1, file.size, stdout);
     }
     buffer_deinit(&file);
     fflush(stdout);
+}
+
+static void print_advice(struct carried *result, size_t line_count_max)
+{
+    const char *advice = wording_of(&result->arena, &result->advice);
+    for (size_t count = 0; *advice && count < line_count_max; count++)
+        print_notice("%s", wording_take_line(&result->arena, &advice));
+    if (*advice)
+        print_notice("there are more such notes; --diff shows each at its line");
+}
+
+// Prints the counts on stderr, where they are seen even if the job file is piped into `apply -`. Returns the
+// exit code.
+static int print_summary(const struct crontab_import *import, bool counts_lines)
+{
+    size_t lost_count = import->result.left_count + import->result.lost_count;
+    print_notice("%s%s%s, %s%s%zu not carried over%s",
+                 counts_lines ? print_count(import->line_count, "line").text : "", counts_lines ? ": " : "",
+                 print_count(import->result.job_count, "job").text,
+                 import->setting_count ? print_count(import->setting_count, "setting").text : "",
+                 import->setting_count ? ", " : "", lost_count,
+                 lost_count ? "; --diff shows each with its reason" : "");
+    return lost_count ? COMMAND_PARTIAL : COMMAND_DONE;
+}
+
+static int print_crontab_result(struct task *task)
+{
+    print_jobs(task->line, &task->import.result);
     if (!command_line_has(task->line, "dialect"))
         print_notice("read as %s does (%s%s); --dialect says otherwise", task->source.dialect->daemon,
                      task->sign ? "there is " : "no daemon is installed", task->sign ? task->sign : "");
-    if (import->job_count && task->source.is_here && crontab_job_loses_limits(task->source.dialect))
+    if (task->import.job_count && task->source.machine->is_here &&
+        crontab_job_loses_limits(task->source.dialect))
         print_notice(
             "the limits in /etc/security do not hold for jobs; a line that needs one begins with `ulimit`");
-    print_notes(buffer_view(&import->notes));
-    print_notice("%s: %s, %s%s%zu not carried over%s", print_count(import->line_count, "line").text,
-                 print_count(import->job_count, "job").text,
-                 import->setting_count ? print_count(import->setting_count, "setting").text : "",
-                 import->setting_count ? ", " : "", import->left_count,
-                 import->left_count ? "; --diff shows each with its reason" : "");
+    print_advice(&task->import.result, NOTES_SHOWN_MAX);
+    int status = print_summary(&task->import, true);
     tell_of_old(task);
-    return import->left_count ? COMMAND_PARTIAL : COMMAND_DONE;
+    return status;
 }
 
 // ---- what this machine is ----
@@ -356,14 +369,14 @@ static int find_zone(struct task *task, bool is_of_system)
         return print_usage("--zone %s: %s", typed, why);
     if (!typed && !zone_file_find_own(is_of_system ? NULL : variable, &task->zone, why) && !task->switches)
         return print_failure("%s; say with --zone by which time the lines go", why);
-    if (task->source.is_anywhere && strcmp(task->zone.name, "local") == 0 && !task->switches)
+    if (!task->source.machine->node && strcmp(task->zone.name, "local") == 0 && !task->switches)
         return print_failure("the time zone of this machine has no name; for other nodes say it with --zone");
     if (!typed && variable && *variable && is_of_system && strcmp(variable, task->zone.name) != 0)
-        crontab_import_note(
-            &task->import,
+        carried_advise(
+            &task->import.result,
             "cron goes by the time zone of the machine, %s, and not by your TZ; --zone says otherwise",
             task->zone.name);
-    task->source.zone = task->zone.name;
+    task->import.result.machine.zone = task->zone.name;
     return COMMAND_DONE;
 }
 
@@ -373,85 +386,108 @@ static int find_machine(struct task *task)
     find_own_name(task->line, own);
     memcpy(task->machine, own, sizeof own);
     int status = option_name(task->line, "node", task->machine);
-    task->source.machine = task->machine;
-    task->source.is_here = strcmp(own, task->machine) == 0 && !task->source.is_anywhere;
+    bool is_pinned = !command_line_has(task->line, "anywhere");
+    carried_init(&task->import.result,
+                 (struct carried_machine){task->machine, is_pinned ? task->machine : NULL, "UTC",
+                                          is_pinned && strcmp(own, task->machine) == 0});
+    task->source.machine = &task->import.result.machine;
     return status;
 }
 
-static int check_options(const struct command_line *line)
+static int check_options(const struct command_line *line, const char *format)
 {
-    static const char *const PAIRS[][2] = {{"node", "anywhere"},
-                                           {"user", "system"},
-                                           {"disable-old", "enable-old"},
-                                           {"disable-old", "diff"},
-                                           {"enable-old", "diff"}};
-    for (size_t i = 0; i < COUNT_OF(PAIRS); i++)
-        if (command_line_has(line, PAIRS[i][0]) && command_line_has(line, PAIRS[i][1]))
-            return print_usage("--%s and --%s together; choose one", PAIRS[i][0], PAIRS[i][1]);
+    static const char *const CONFLICTS[][2] = {{"node", "anywhere"},
+                                               {"user", "system"},
+                                               {"disable-old", "enable-old"},
+                                               {"disable-old", "diff"},
+                                               {"enable-old", "diff"}};
+    static const char *const FORMAT_OF[][2] = {{"system", "crontab"},     {"user-field", "crontab"},
+                                               {"dialect", "crontab"},    {"disable-old", "crontab"},
+                                               {"enable-old", "crontab"}, {"direct", "systemd"}};
+    if (!wording_is_among(format, "crontab systemd anacron kubernetes"))
+        return print_usage("import %s: expected crontab, systemd, anacron or kubernetes", format);
+    for (size_t i = 0; i < COUNT_OF(CONFLICTS); i++)
+        if (command_line_has(line, CONFLICTS[i][0]) && command_line_has(line, CONFLICTS[i][1]))
+            return print_usage("--%s and --%s together; choose one", CONFLICTS[i][0], CONFLICTS[i][1]);
+    for (size_t i = 0; i < COUNT_OF(FORMAT_OF); i++)
+        if (command_line_has(line, FORMAT_OF[i][0]) && strcmp(format, FORMAT_OF[i][1]) != 0)
+            return print_usage("--%s applies only to `import %s`", FORMAT_OF[i][0], FORMAT_OF[i][1]);
     return COMMAND_DONE;
 }
 
-static int prepare(struct task *task)
+static int import_crontabs(struct task *task)
 {
-    int status = check_options(task->line);
+    struct crontab_import *import = &task->import;
     find_path(task);
-    if (status == COMMAND_DONE)
-        status = find_dialect(task);
-    if (status == COMMAND_DONE)
-        status = find_machine(task);
+    int status = find_dialect(task);
     if (status == COMMAND_DONE)
         status = find_zone(task, task->source.dialect->path != NULL);
+    if (status != COMMAND_DONE)
+        return status;
+    task->source.session =
+        crontab_job_read_session(task->source.dialect, task->source.machine->is_here, &import->result.arena);
+    status = take_sources(task);
     if (status == COMMAND_DONE)
-        task->source.session =
-            crontab_job_read_session(task->source.dialect, task->source.is_here, &task->import.arena);
-    return status;
-}
-
-static int import_crontabs(const struct command_line *line)
-{
-    bool disables = command_line_has(line, "disable-old"), enables = command_line_has(line, "enable-old");
-    struct task task = {line, .source.is_anywhere = command_line_has(line, "anywhere"),
-                        .switches = disables || enables};
-    int status = prepare(&task);
-    if (status == COMMAND_DONE)
-        status = take_sources(&task);
-    if (status == COMMAND_DONE)
-        status = disables  ? import_old_disable(line, &task.import)
-                 : enables ? import_old_enable(&task.import)
-                           : print_result(&task);
-    if (task.switches && task.import.left_count)
+        status = !task->switches                               ? print_crontab_result(task)
+                 : command_line_has(task->line, "disable-old") ? import_old_disable(task->line, import)
+                                                               : import_old_enable(import);
+    if (task->switches && import->result.left_count)
         print_notice("what is not carried over (%zu) stays as it is; --diff shows each with its reason",
-                     task.import.left_count);
-    if (task.switches && task.import.file_count && task.source.dialect->kind == CRONTAB_DIALECT_SUPERCRONIC)
+                     import->result.left_count);
+    if (task->switches && import->file_count && task->source.dialect->kind == CRONTAB_DIALECT_SUPERCRONIC)
         print_notice("supercronic sees a change only after a restart or SIGUSR2, or with -inotify");
-    crontab_import_deinit(&task.import);
     return status;
 }
 
-static int import_other_kind(const struct command_line *line)
+// Reports an import of timers, an anacrontab or CronJobs. `error` is NULL if reading succeeded.
+static int finish_import(struct task *task, const char *error, const char *source_noun)
 {
-    struct task task = {line, .source.is_anywhere = command_line_has(line, "anywhere"), .source.zone = "UTC"};
-    // A cluster goes by UTC, whatever this machine does.
-    bool has_zone =
-        strcmp(command_line_argument(line, 0), "kubernetes") != 0 || command_line_has(line, "zone");
-    int status = check_options(line);
-    if (status == COMMAND_DONE)
-        status = find_machine(&task);
-    if (status == COMMAND_DONE && has_zone)
-        status = find_zone(&task, true);
-    if (status == COMMAND_DONE)
-        status = import_others(line, (struct carried_machine){task.machine,
-                                                              task.source.is_anywhere ? NULL : task.machine,
-                                                              task.source.zone, task.source.is_here});
-    crontab_import_deinit(&task.import);
+    struct carried *result = &task->import.result;
+    if (error)
+        return print_failure("%s", error);
+    if (!result->job_count && !result->left_count)
+        return print_status(COMMAND_NOT_FOUND, "nothing to import: there is no %s", source_noun);
+    print_jobs(task->line, result);
+    int status = print_summary(&task->import, false);
+    print_advice(result, SIZE_MAX);
     return status;
+}
+
+static int import_other_format(struct task *task, const char *format)
+{
+    struct carried *result = &task->import.result;
+    const char *path = command_line_argument(task->line, 1), *user = command_line_find(task->line, "user");
+    const struct unit_import units = {.user = user, .is_direct = command_line_has(task->line, "direct")};
+    bool is_kubernetes = strcmp(format, "kubernetes") == 0; // a cluster uses UTC, not this machine's zone
+    int status =
+        is_kubernetes && !command_line_has(task->line, "zone") ? COMMAND_DONE : find_zone(task, true);
+    if (status != COMMAND_DONE)
+        return status;
+    if (strcmp(format, "systemd") == 0)
+        return finish_import(task, unit_import_timers(result, &units, path), "enabled timer");
+    if (is_kubernetes && !path)
+        return print_usage(
+            "name a FILE of CronJobs, or run `kubectl get cronjobs -A -o yaml | katydid import "
+            "kubernetes -`");
+    path = path ? path : ANACRONTAB_PATH;
+    if (!user)
+        user = is_kubernetes || strcmp(path, ANACRONTAB_PATH) != 0 ? place_user() : "root";
+    if (!user)
+        return print_usage("the imported jobs would run as root; name their user with --user NAME");
+    return is_kubernetes ? finish_import(task, cronjob_import(result, path, user), "CronJob")
+                         : finish_import(task, anacrontab_import(result, path, user), "line with a command");
 }
 
 int commands_import(const struct command_line *line)
 {
-    if (strcmp(command_line_argument(line, 0), "crontab") != 0)
-        return import_other_kind(line);
-    if (command_line_has(line, "direct"))
-        return print_usage("--direct goes with `import systemd`");
-    return import_crontabs(line);
+    const char *format = command_line_argument(line, 0);
+    struct task task = {line, .switches = command_line_has(line, "disable-old") ||
+                                          command_line_has(line, "enable-old")};
+    int status = check_options(line, format);
+    if (status == COMMAND_DONE)
+        status = find_machine(&task);
+    if (status == COMMAND_DONE)
+        status = strcmp(format, "crontab") == 0 ? import_crontabs(&task) : import_other_format(&task, format);
+    crontab_import_deinit(&task.import);
+    return status;
 }

@@ -10,6 +10,7 @@
 #include "node/cli/job/job_yaml.h"
 #include "node/cli/job/wording.h"
 #include "node/cli/job/yaml_writer.h"
+#include "node/cli/output/print.h"
 #include "node/core/calendar/ascii.h"
 #include "node/core/calendar/due.h"
 #include "node/io/clock.h"
@@ -17,12 +18,7 @@
 
 #define ANCHOR_MS 1672531200000LL // 2023-01-01; not now, so that a second import says the same
 
-enum { NOTE_ROOM = 1024 };
-
-struct carried_note {
-    const char *text;
-    const struct carried_note *before;
-};
+enum { NOTE_ROOM = 1024, NAME_ATTEMPT_COUNT_MAX = 100 };
 
 void carried_init(struct carried *carried, struct carried_machine machine)
 {
@@ -45,15 +41,22 @@ void carried_advise(struct carried *carried, const char *format, ...)
 {
     char text[8 * NOTE_ROOM];
     FORMAT_TEXT(text, format);
-    buffer_add_text(&carried->advice, text);
-    buffer_add_text(&carried->advice, "\n");
+    const char *line = wording_format(&carried->arena, "%s\n", text);
+    if (!carried->advice.size || !memmem(carried->advice.data, carried->advice.size, line, strlen(line)))
+        buffer_add_text(&carried->advice, line);
+}
+
+void carried_comment(struct carried *carried, const char *text)
+{
+    buffer_add_text(&carried->yaml, *text == '#' ? "  " : "  # ");
+    yaml_writer_comment(&carried->yaml, text);
+    buffer_add_text(&carried->yaml, "\n");
 }
 
 static void add_note(struct carried_job *job, const char *title, const char *text)
 {
-    struct carried_note *note = arena_take(job->arena, 1, sizeof *note);
-    *note = (struct carried_note){wording_format(job->arena, "%s: %s", title, text), job->notes};
-    job->notes = note;
+    const char *note = wording_format(job->arena, "%s: %s", title, text);
+    job->notes = job_file_extend(job->arena, job->notes, &job->note_count, &note, sizeof note);
 }
 
 void carried_lose(struct carried_job *job, const char *format, ...)
@@ -74,21 +77,8 @@ void carried_remark(struct carried_job *job, const char *format, ...)
 
 static void say(struct carried *carried, const char *indent, const char *text)
 {
-    buffer_add_text(&carried->map, wording_format(&carried->arena, "%s%s\n", indent, text));
-    buffer_add_text(&carried->yaml, "  # ");
-    yaml_writer_comment(&carried->yaml, text);
-    buffer_add_text(&carried->yaml, "\n");
-}
-
-static void say_notes(struct carried *carried, const struct carried_job *job)
-{
-    const char **texts = NULL;
-    size_t count = 0, capacity = 0;
-    for (const struct carried_note *note = job->notes; note; note = note->before)
-        *APPEND(texts, count, capacity) = note->text;
-    while (count)
-        say(carried, "       ", texts[--count]);
-    free(texts);
+    buffer_add_format(&carried->map, "%s%s\n", indent, text);
+    carried_comment(carried, text);
 }
 
 // ---- parts of a job ----
@@ -105,10 +95,8 @@ const char *carried_add_trigger(struct carried_job *job, struct definition_trigg
     struct definition *definition = &job->definition;
     if (definition->trigger_count == LIMIT_TRIGGER_COUNT_MAX)
         return "it has more times than a job may have";
-    struct definition_trigger *triggers =
-        longer(job->arena, definition->triggers, definition->trigger_count, sizeof trigger);
-    triggers[definition->trigger_count++] = trigger;
-    definition->triggers = triggers;
+    definition->triggers = job_file_extend(job->arena, definition->triggers, &definition->trigger_count,
+                                           &trigger, sizeof trigger);
     return NULL;
 }
 
@@ -198,18 +186,29 @@ static bool is_given(const struct carried *carried, const char *name)
     return false;
 }
 
-// One that is too long or taken ends in digits made of the whole, which stay when other jobs come and go.
-static void give_name(struct carried *carried, const char *hint, char ret_name[NAME_ROOM])
+bool carried_name(struct carried *carried, const char *hint, const char *command, const char *schedule,
+                  char ret_name[NAME_ROOM])
 {
-    const char *whole = wording_format(&carried->arena, "%s.%s", carried->machine.name, hint);
-    const char *plain = wording_name(&carried->arena, whole, true);
-    bool is_cut = snprintf(ret_name, NAME_ROOM, "%s", plain) >= NAME_ROOM;
-    for (struct hash hash = hash_tagged("katydid-import-name-1", bytes_of_text(whole));
-         is_cut || is_given(carried, ret_name); is_cut = false) {
-        snprintf(ret_name, NAME_ROOM, "%.54s-%02x%02x%02x%02x", plain, hash.b[0], hash.b[1], hash.b[2],
-                 hash.b[3]);
-        hash = hash_tagged("katydid-import-name-1", bytes_of(hash.b, sizeof hash.b));
+    struct arena *arena = &carried->arena;
+    const char *whole =
+        wording_format(arena, "%s.%s", carried->machine.name, wording_name(arena, hint, true));
+    bool is_cut = snprintf(ret_name, NAME_ROOM, "%s", whole) >= NAME_ROOM;
+    for (size_t round = 0; is_cut || is_given(carried, ret_name); round++, is_cut = false) {
+        if (round == NAME_ATTEMPT_COUNT_MAX)
+            return false;
+        char *seed = print_new("%s %s %s %zu", whole, command, round ? schedule : "", round);
+        const struct hash hash = hash_tagged("katydid-import-name-1", bytes_of_text(seed));
+        snprintf(ret_name, NAME_ROOM, "%.*s-%02x%02x", LIMIT_NAME_SIZE_MAX - (int)strlen("-3fa2"), whole,
+                 hash.b[0], hash.b[1]);
+        free(seed);
     }
+    return true;
+}
+
+void carried_keep(struct carried *carried, const struct definition *definition)
+{
+    job_yaml_print(definition, definition->name, &carried->yaml);
+    memcpy(APPEND(carried->names, carried->job_count, carried->name_capacity), definition->name, NAME_ROOM);
 }
 
 // Periods get their phase, and what happens on one machine its place.
@@ -251,8 +250,9 @@ static const char *find_fault(const struct carried_job *job)
 
 bool carried_end(struct carried *carried, struct carried_job *job, const char *hint, const char *why)
 {
+    if (!why && !carried_name(carried, hint, hint, job->source, job->definition.name))
+        why = "too many jobs would have the same name";
     if (!why) {
-        give_name(carried, hint, job->definition.name);
         complete(job);
         why = find_fault(job);
     }
@@ -261,15 +261,14 @@ bool carried_end(struct carried *carried, struct carried_job *job, const char *h
     if (why)
         say(carried, "    -> ", wording_format(job->arena, "not carried over: %s", why));
     else
-        buffer_add_text(&carried->map, wording_format(job->arena, "    -> job %s\n", job->definition.name));
-    if (!why || !job->definition.trigger_count) // else they speak of a job that is not there
-        say_notes(carried, job);
+        buffer_add_format(&carried->map, "    -> job %s\n", job->definition.name);
+    // The notes of a rejected job would describe a job that does not exist.
+    for (size_t i = 0; (!why || !job->definition.trigger_count) && i < job->note_count; i++)
+        say(carried, "       ", job->notes[i]);
     carried->left_count += why != NULL;
     if (why)
         return false;
-    job_yaml_print(&job->definition, job->definition.name, &carried->yaml);
-    memcpy(APPEND(carried->names, carried->job_count, carried->name_capacity), job->definition.name,
-           NAME_ROOM);
+    carried_keep(carried, &job->definition);
     carried->lost_count += job->lost_count;
     return true;
 }

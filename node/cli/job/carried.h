@@ -1,12 +1,11 @@
-// carried.h - what `import` makes of timers, anacrontabs and CronJobs: jobs, and words about all they do not
-// keep.
+// carried.h - the result of `import`, for every source format: a job file, a conversion report and advice.
 //
-//   carried_begin --> the reader fills the job, loses and remarks --> carried_end --> in the job file, or
-//   left
+// The timer, anacrontab and CronJob importers call carried_begin, fill in the job, record what is lost or
+// differs, and call carried_end. The crontab importer reports line by line, so it calls carried_name and
+// carried_keep itself.
 //
-// A job begins with the habits that these schedulers share: no time limit, set-user-id programs work, a run
-// that the machine's death cut off is not begun again. Each is read back from its YAML before it is kept, so
-// `apply` takes the file. What is said stands above its job as comments, and in the map that `--diff` shows.
+// A job starts with the behavior that these schedulers share: no time limit, setuid programs work, and a run
+// that is interrupted by a crash is not repeated. Notes appear as comments above their job and in `--diff`.
 #ifndef NODE_CLI_JOB_CARRIED_H
 #define NODE_CLI_JOB_CARRIED_H
 
@@ -34,22 +33,32 @@ struct carried {
     size_t lost_count; // things that a job does not keep
 };
 
-struct carried_note;
-
 // A value: a copy of it is a state to go back to.
 struct carried_job {
     const struct carried_machine *machine;
     struct arena *arena;
     const char *source; // as it stands in messages
     struct definition definition;
-    const struct carried_note *notes;
-    size_t lost_count;
+    const char *const *notes;
+    size_t note_count, lost_count;
     const char *last_lost;
 };
 
 void carried_init(struct carried *carried, struct carried_machine machine);
 void carried_deinit(struct carried *carried);
+// Adds a line of advice, unless the same line is already there.
 void carried_advise(struct carried *carried, const char *format, ...) PRINTF_LIKE(2, 3);
+
+// Appends a comment line to the job file.
+void carried_comment(struct carried *carried, const char *text);
+
+// Names a job "MACHINE.hint". A name that is taken or too long gets four hex digits, derived from `command`
+// and, if that is not enough, from `schedule` too. So a name is stable when other jobs come and go. Returns
+// false if 100 jobs have the same hint, command and schedule.
+bool carried_name(struct carried *carried, const char *hint, const char *command, const char *schedule,
+                  char ret_name[NAME_ROOM]);
+// Appends a named job to the job file.
+void carried_keep(struct carried *carried, const struct definition *definition);
 
 struct carried_job carried_begin(struct carried *carried, const char *source);
 // `hint`: its name behind the machine's, like timer.backup. `why`: NULL, or why it is left. True: it is a job

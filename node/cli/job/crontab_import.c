@@ -8,10 +8,8 @@
 #include <unistd.h>
 
 #include "node/cli/job/crontab_name.h"
-#include "node/cli/job/job_yaml.h"
 #include "node/cli/job/run_parts.h"
 #include "node/cli/job/wording.h"
-#include "node/cli/job/yaml_writer.h"
 #include "node/cli/output/print.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/io/clock.h"
@@ -20,8 +18,6 @@
 enum {
     LINE_SHOWN_MAX = 500, // of a line, in bytes
     SENTENCE_ROOM = 1024,
-    MARK_SIZE = 5, // "-3fa2"
-    ROUND_COUNT_MAX = 100,
     LINE_COUNT_MAX = 10000, // as crontab(1) of Debian has it
 };
 
@@ -33,10 +29,7 @@ struct reading { // of one crontab
 
 void crontab_import_deinit(struct crontab_import *import)
 {
-    arena_deinit(&import->arena);
-    buffer_deinit(&import->yaml);
-    buffer_deinit(&import->map);
-    buffer_deinit(&import->notes);
+    carried_deinit(&import->result);
     free(import->jobs);
     free(import->files);
     *import = (struct crontab_import){0};
@@ -44,40 +37,22 @@ void crontab_import_deinit(struct crontab_import *import)
 
 // ---- what is said ----
 
-// What YAML could not hold in a comment, or would take for the end of its line, becomes a question mark.
-static void add_comment(struct buffer *out, const char *text)
-{
-    buffer_add_text(out, *text == '#' ? "  " : "  # ");
-    yaml_writer_comment(out, text);
-    buffer_add_text(out, "\n");
-}
-
 // As much of a line as is worth showing.
 static const char *shorten(struct crontab_import *import, const char *text)
 {
     size_t size = strlen(text);
     if (size <= LINE_SHOWN_MAX)
         return text;
-    char *shown = arena_take(&import->arena, LINE_SHOWN_MAX + 64, 1);
-    int kept = trigger_error_quoted(text, size, LINE_SHOWN_MAX);
-    snprintf(shown, LINE_SHOWN_MAX + 64, "%.*s... (%zu bytes)", kept, text, size);
-    return shown;
-}
-
-void crontab_import_note(struct crontab_import *import, const char *format, ...)
-{
-    char text[SENTENCE_ROOM];
-    FORMAT_TEXT(text, format);
-    if (!import->notes.size || !memmem(import->notes.data, import->notes.size, text, strlen(text)))
-        buffer_add_format(&import->notes, "%s\n", text);
+    return wording_format(&import->result.arena, "%.*s... (%zu bytes)",
+                          trigger_error_quoted(text, size, LINE_SHOWN_MAX), text, size);
 }
 
 static void map_line(const struct reading *reading, const char *became)
 {
     struct crontab_import *import = reading->import;
     if (reading->item->line)
-        buffer_add_format(&import->map, "%s:%zu: ", reading->source->path, reading->item->line);
-    buffer_add_format(&import->map, "%s\n    -> %s\n", shorten(import, reading->item->text), became);
+        buffer_add_format(&import->result.map, "%s:%zu: ", reading->source->path, reading->item->line);
+    buffer_add_format(&import->result.map, "%s\n    -> %s\n", shorten(import, reading->item->text), became);
 }
 
 // Of the line that was just mapped.
@@ -85,52 +60,44 @@ PRINTF_LIKE(2, 3) static void remark(const struct reading *reading, const char *
 {
     char text[SENTENCE_ROOM];
     FORMAT_TEXT(text, format);
-    add_comment(&reading->import->yaml, text);
-    buffer_add_format(&reading->import->map, "       %s\n", text);
+    carried_comment(&reading->import->result, text);
+    buffer_add_format(&reading->import->result.map, "       %s\n", text);
 }
 
 static void note_line(const struct reading *reading, const char *text)
 {
     remark(reading, "%s", text);
-    crontab_import_note(reading->import, "%s:%zu: %s", reading->source->path, reading->item->line, text);
+    carried_advise(&reading->import->result, "%s:%zu: %s", reading->source->path, reading->item->line, text);
 }
 
 static void leave(const struct reading *reading, const char *why)
 {
     const struct crontab_item *item = reading->item;
-    char *became = item->column ? print_new("not carried over: column %zu: %s", item->column, why)
-                                : print_new("not carried over: %s", why);
-    char *comment = print_new("line %zu, %s: %s", item->line, became, shorten(reading->import, item->text));
+    struct arena *arena = &reading->import->result.arena;
+    const char *became = item->column
+                             ? wording_format(arena, "not carried over: column %zu: %s", item->column, why)
+                             : wording_format(arena, "not carried over: %s", why);
     map_line(reading, became);
-    add_comment(&reading->import->yaml, comment);
-    reading->import->left_count++;
-    free(comment);
-    free(became);
+    carried_comment(&reading->import->result, wording_format(arena, "line %zu, %s: %s", item->line, became,
+                                                             shorten(reading->import, item->text)));
+    reading->import->result.left_count++;
 }
 
 void crontab_import_leave(struct crontab_import *import, const char *what, const char *why)
 {
-    buffer_add_format(&import->map, "%s\n    -> not carried over: %s\n", what, why);
-    crontab_import_note(import, "%s is not carried over: %s", what, why);
-    import->left_count++;
+    buffer_add_format(&import->result.map, "%s\n    -> not carried over: %s\n", what, why);
+    carried_advise(&import->result, "%s is not carried over: %s", what, why);
+    import->result.left_count++;
     import->line_count++;
 }
 
 // ---- names ----
 
-static bool is_given(const struct crontab_import *import, const char *name)
-{
-    for (size_t i = 0; i < import->job_count; i++)
-        if (strcmp(import->jobs[i].definition.name, name) == 0)
-            return true;
-    return false;
-}
-
 // What follows the machine in the name. A user chooses the program alone, and so never the name of another's
 // job.
 static const char *hint_of(const struct reading *reading, const char *program)
 {
-    struct arena *arena = &reading->import->arena;
+    struct arena *arena = &reading->import->result.arena;
     const char *path = reading->source->path, *user = reading->source->user;
     const char *file = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
     if (!reading->item->line) // cron.daily and cron.weekly have programs of the same name
@@ -141,37 +108,13 @@ static const char *hint_of(const struct reading *reading, const char *program)
     return wording_begins(program, file) ? program : wording_format(arena, "%s-%s", file, program);
 }
 
-// False: too many lines are like this one.
-static bool give_name(const struct reading *reading, const char *command, char ret_name[NAME_ROOM])
-{
-    const struct crontab_item *item = reading->item;
-    struct arena *arena = &reading->import->arena;
-    char program[NAME_ROOM];
-    crontab_name(command, program, sizeof program);
-    const char *whole = wording_format(arena, "%s.%s", reading->source->machine,
-                                       wording_name(arena, hint_of(reading, program), true));
-    bool is_cut = snprintf(ret_name, NAME_ROOM, "%s", whole) >= NAME_ROOM;
-    // The command alone tells most apart; then a line keeps its name when its times change.
-    for (size_t round = 0; is_cut || is_given(reading->import, ret_name); round++, is_cut = false) {
-        if (round == ROUND_COUNT_MAX)
-            return false;
-        char *seed = print_new("%s %s %s %zu", whole, item->command,
-                               round && item->expression ? item->expression : "", round);
-        const struct hash hash = hash_tagged("katydid-import-name-1", bytes_of_text(seed));
-        snprintf(ret_name, NAME_ROOM, "%.*s-%02x%02x", LIMIT_NAME_SIZE_MAX - MARK_SIZE, whole, hash.b[0],
-                 hash.b[1]);
-        free(seed);
-    }
-    return true;
-}
-
 // ---- jobs ----
 
 // A folder whose programs run one after another stays one job: so what is put there later runs as well.
 static void tell_parts(const struct reading *reading, const char *folder)
 {
     char programs[512] = "";
-    if (reading->source->is_here)
+    if (reading->source->machine->is_here)
         run_parts_list(folder, programs, sizeof programs);
     remark(reading, "one job for every program of %s%s%s; `katydid import crontab %s` makes a job of each",
            folder, programs[0] ? ", now " : "", programs, folder);
@@ -179,23 +122,23 @@ static void tell_parts(const struct reading *reading, const char *folder)
 
 static void tell_missing_home(const struct reading *reading, const struct definition *definition)
 {
-    const struct passwd *user = reading->source->is_here ? getpwnam(definition->user) : NULL;
+    const struct passwd *user = reading->source->machine->is_here ? getpwnam(definition->user) : NULL;
     const char *home = !user ? NULL : definition->directory ? definition->directory : user->pw_dir;
     if (!home || !*home || (home == user->pw_dir && strcmp(home, "/nonexistent") == 0) ||
         access(home, F_OK) == 0 || errno != ENOENT)
         return;
-    char *text =
-        print_new("its home %.200s is missing: it fails until that is made, or it gets a `directory`", home);
-    note_line(reading, text);
-    free(text);
+    note_line(reading,
+              wording_format(
+                  &reading->import->result.arena,
+                  "its home %.200s is missing: it fails until that is made, or it gets a `directory`", home));
 }
 
 // Of all habits this one gives the most away, so it is said where a line is seen to live on it.
 static void tell_sudo(const struct reading *reading, const struct definition *definition)
 {
     if (strcmp(definition->user, "root") != 0 && name_fits("*sudo *", reading->item->command))
-        crontab_import_note(
-            reading->import,
+        carried_advise(
+            &reading->import->result,
             "sudo works in these jobs by `privileges: gain`, which the policy of a machine may deny");
 }
 
@@ -203,11 +146,13 @@ static void take_job(const struct reading *reading)
 {
     struct crontab_import *import = reading->import;
     const struct crontab_item *item = reading->item;
-    struct crontab_import_job job = {.path = reading->source->path, .item = item};
-    char folder[RUN_PARTS_PATH_ROOM];
-    const char *why = crontab_job_make(reading->source, item, &import->arena, &job.definition);
+    struct carried_job job = carried_begin(&import->result, reading->source->path);
+    char folder[RUN_PARTS_PATH_ROOM], program[NAME_ROOM];
+    const char *why = crontab_job_make(reading->source, item, &job);
     bool has_folder = item->line && run_parts_folder(item->command, folder);
-    if (why || !give_name(reading, has_folder ? folder : item->command, job.definition.name)) {
+    crontab_name(has_folder ? folder : item->command, program, sizeof program);
+    if (why || !carried_name(&import->result, hint_of(reading, program), item->command,
+                             item->expression ? item->expression : "", job.definition.name)) {
         leave(reading,
               why ? why : "a hundred lines before it are the same; one job can run them as `shards`");
         return;
@@ -221,12 +166,14 @@ static void take_job(const struct reading *reading)
     if (has_folder)
         tell_parts(reading, folder);
     if (job.definition.triggers[0].kind == DEFINITION_BOOT)
-        crontab_import_note(import, "@reboot: it starts with the next boot, and keeps a slot while it runs "
-                                    "(four a core; `agent --slots`)");
+        carried_advise(&import->result,
+                       "@reboot: it starts with the next boot, and keeps a slot while it runs "
+                       "(four a core; `agent --slots`)");
     tell_missing_home(reading, &job.definition);
     tell_sudo(reading, &job.definition);
-    job_yaml_print(&job.definition, job.definition.name, &import->yaml);
-    *APPEND(import->jobs, import->job_count, import->job_capacity) = job;
+    carried_keep(&import->result, &job.definition);
+    *APPEND(import->jobs, import->job_count, import->job_capacity) =
+        (struct crontab_import_job){job.definition, reading->source->path, item};
 }
 
 // ---- settings ----
@@ -235,10 +182,10 @@ static void tell_setting(const struct reading *reading, const char *name, const 
 {
     const struct crontab_dialect *dialect = reading->source->dialect;
     if (strcmp(name, "MAILTO") == 0 && *value)
-        crontab_import_note(reading->import,
-                            "MAILTO: output is kept and not mailed (`katydid logs`); `katydid notify add "
-                            "mail mailto:%s` tells of failures",
-                            strchr(value, '@') && !strpbrk(value, ", ") ? value : "ADDRESS");
+        carried_advise(&reading->import->result,
+                       "MAILTO: output is kept and not mailed (`katydid logs`); `katydid notify add "
+                       "mail mailto:%s` tells of failures",
+                       strchr(value, '@') && !strpbrk(value, ", ") ? value : "ADDRESS");
     else if (strcmp(name, "CRON_TZ") == 0 && !dialect->has_zone)
         note_line(reading, "Debian's cron ignores CRON_TZ, so the jobs keep the time zone of the machine");
     else if (strcmp(name, "HOME") == 0 && *value != '/')
@@ -273,7 +220,7 @@ static const struct crontab_item *find_fatal(const struct crontab_job_source *so
         *ret_why = item->is_bad ? item->reason : "there is no such user on this machine";
         if (item->is_off)
             continue;
-        if (item->is_bad || (item->user && source->is_here && !getpwnam(item->user)))
+        if (item->is_bad || (item->user && source->machine->is_here && !getpwnam(item->user)))
             return item;
     }
     *ret_why = "it has no line end";
@@ -289,10 +236,10 @@ static bool judge_file(struct crontab_import *import, const struct crontab_job_s
     const char *why;
     const struct crontab_item *fatal = find_fatal(source, crontab, &why);
     if (fatal)
-        crontab_import_note(import, "%s:%zu: %s; for that %s ignores the whole file, so %s", source->path,
-                            fatal->line, why, source->dialect->daemon,
-                            source->is_installed ? "it stays behind; mend the line and import again"
-                                                 : "its jobs may never have run");
+        carried_advise(&import->result, "%s:%zu: %s; for that %s ignores the whole file, so %s", source->path,
+                       fatal->line, why, source->dialect->daemon,
+                       source->is_installed ? "it stays behind; mend the line and import again"
+                                            : "its jobs may never have run");
     if (crontab->lacks_line_end && source->is_installed && source->dialect->kind == CRONTAB_DIALECT_CRONIE) {
         crontab->items[crontab->count - 1].kind = CRONTAB_REFUSED;
         crontab->items[crontab->count - 1].reason = "cronie ignores a last line that has no line end";
@@ -305,9 +252,9 @@ static void take_item(const struct reading *reading, bool is_ignored)
     const struct crontab_item *item = reading->item;
     reading->import->line_count += item->kind != CRONTAB_BLANK && item->kind != CRONTAB_COMMENT;
     if (item->kind == CRONTAB_BLANK)
-        buffer_add_text(&reading->import->yaml, "\n");
+        buffer_add_text(&reading->import->result.yaml, "\n");
     else if (item->kind == CRONTAB_COMMENT)
-        add_comment(&reading->import->yaml, item->text + strspn(item->text, " \t"));
+        carried_comment(&reading->import->result, item->text + strspn(item->text, " \t"));
     else if (item->kind == CRONTAB_REFUSED)
         leave(reading, item->reason);
     else if (item->kind == CRONTAB_SETTING)
@@ -323,8 +270,7 @@ static struct crontab_job_source keep_source(struct crontab_import *import,
                                              const struct crontab_job_source *source)
 {
     struct crontab_job_source kept = *source;
-    import->arena.ceiling = SIZE_MAX; // the size of the file bounds it
-    kept.path = arena_text(&import->arena, bytes_of_text(source->path));
+    kept.path = arena_text(&import->result.arena, bytes_of_text(source->path));
     return kept;
 }
 
@@ -346,15 +292,16 @@ void crontab_import_text(struct crontab_import *import, const struct crontab_job
         crontab_import_leave(import, kept.path, "it is larger than 1 MiB or 10,000 lines; cut it in parts");
         return;
     }
-    uint8_t *copy = arena_take(&import->arena, text.size + 1, 1);
+    uint8_t *copy = arena_take(&import->result.arena, text.size + 1, 1);
     if (text.size)
         memcpy(copy, text.data, text.size);
     *APPEND(import->files, import->file_count, import->file_capacity) =
         (struct crontab_import_file){kept.path, bytes_of(copy, text.size)};
-    crontab_parse(text, (struct crontab_form){source->dialect, !source->user}, &import->arena, &crontab);
+    crontab_parse(text, (struct crontab_form){source->dialect, !source->user}, &import->result.arena,
+                  &crontab);
     bool is_ignored = judge_file(import, &kept, &crontab);
-    buffer_add_text(&import->yaml, "\n");
-    add_comment(&import->yaml, kept.path);
+    buffer_add_text(&import->result.yaml, "\n");
+    carried_comment(&import->result, kept.path);
     for (size_t i = 0; i < crontab.count; i++)
         take_item(&(struct reading){import, &kept, &crontab.items[i]}, is_ignored);
 }
@@ -363,10 +310,10 @@ void crontab_import_part(struct crontab_import *import, const struct crontab_job
                          const char *expression)
 {
     const struct crontab_job_source kept = keep_source(import, source);
-    struct crontab_item *item = arena_take(&import->arena, 1, sizeof *item);
+    struct crontab_item *item = arena_take(&import->result.arena, 1, sizeof *item);
     *item = (struct crontab_item){.kind = CRONTAB_JOB,
                                   .text = kept.path,
                                   .expression = expression,
-                                  .command = wording_quote(&import->arena, kept.path)};
+                                  .command = wording_quote(&import->result.arena, kept.path)};
     take_item(&(struct reading){import, &kept, item}, false);
 }

@@ -26,17 +26,13 @@ struct crontab_import_file {
 };
 
 struct crontab_import {
-    struct arena arena;  // owns texts, parsed crontabs and all that definitions point to
-    struct buffer yaml;  // the jobs, without the head of the file
-    struct buffer map;   // one line per source line: what became of it
-    struct buffer notes; // lines, no two alike: what has to be known even if nobody reads the rest
+    struct carried result;           // its arena also owns the parsed crontabs
     struct crontab_import_job *jobs; // owned
     size_t job_count, job_capacity;
     struct crontab_import_file *files; // owned
     size_t file_count, file_capacity;
     size_t line_count;    // that say something: neither blank nor comment
     size_t setting_count; // lines that set something for the jobs below
-    size_t left_count;    // lines not carried over
 };
 
 void crontab_import_deinit(struct crontab_import *import); // safe on a zeroed one
@@ -49,6 +45,5 @@ void crontab_import_part(struct crontab_import *import, const struct crontab_job
                          const char *expression);
 // Something that is no line and is not carried over either: a file cron itself would ignore.
 void crontab_import_leave(struct crontab_import *import, const char *what, const char *why);
-void crontab_import_note(struct crontab_import *import, const char *format, ...) PRINTF_LIKE(2, 3);
 
 #endif

@@ -1,9 +1,7 @@
 #include "node/cli/job/crontab_job.h"
 
 #include <glob.h>
-#include <pwd.h>
 #include <shadow.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -233,7 +231,7 @@ static void set_trigger(const struct crontab_job_source *source, const struct cr
             .kind = DEFINITION_EVERY, .period_ms = item->pause_ms, .from_end = true};
     } else if (strcmp(item->expression, "@reboot") == 0) {
         trigger->kind = DEFINITION_BOOT;
-        definition->spread = source->is_anywhere ? DEFINITION_SPREAD_ALL : DEFINITION_SPREAD_ONE;
+        definition->spread = source->machine->node ? DEFINITION_SPREAD_ONE : DEFINITION_SPREAD_ALL;
     } else {
         *trigger = (struct definition_trigger){.kind = DEFINITION_CRON, .expression = item->expression};
         definition->jitter_ms = delay_ms_of(source->dialect, item);
@@ -245,46 +243,32 @@ static void set_trigger(const struct crontab_job_source *source, const struct cr
     }
 }
 
-static struct definition new_job(const struct crontab_job_source *source, const struct crontab_item *item)
-{
-    const char *zone = source->dialect->has_zone ? crontab_setting(item, "CRON_TZ") : NULL;
-    const char *home = source->dialect->path ? crontab_setting(item, "HOME") : NULL;
-    struct definition definition = {
-        .namespace_name = "main",
-        .name = "x",
-        .zone = zone && *zone ? zone : source->zone,
-        .directory = home && *home == '/' ? home : NULL,
-        .catch_up = DEFINITION_CATCH_UP_NONE,
-        .busy = source->dialect->overlaps && !item->is_single ? DEFINITION_BUSY_ALLOW : DEFINITION_BUSY_SKIP,
-        .on_lost = DEFINITION_ON_LOST_REPORT,
-        .time_limit_ms = DEFINITION_TIME_LIMIT_MS_NONE,
-        .background = DEFINITION_BACKGROUND_KEEP,
-        .privileges = DEFINITION_PRIVILEGES_GAIN,
-    };
-    snprintf(definition.user, sizeof definition.user, "%s", item->user ? item->user : source->user);
-    snprintf(definition.node, sizeof definition.node, "%s", source->is_anywhere ? "" : source->machine);
-    return definition;
-}
-
 const char *crontab_job_make(const struct crontab_job_source *source, const struct crontab_item *item,
-                             struct arena *arena, struct definition *ret)
+                             struct carried_job *job)
 {
-    struct definition definition = new_job(source, item);
+    const char *zone_name = source->dialect->has_zone ? crontab_setting(item, "CRON_TZ") : NULL;
+    const char *home = source->dialect->path ? crontab_setting(item, "HOME") : NULL;
+    const char *problem = carried_set_user(job, item->user ? item->user : source->user);
+    struct definition *definition = &job->definition;
     struct zone_file zone;
     char why[ZONE_FILE_WHY_ROOM];
-    if (source->is_here && !getpwnam(definition.user))
-        return wording_format(arena, "there is no user %s on this machine", definition.user);
-    if (source->is_here && has_pam(source->dialect) && has_expired(definition.user))
-        return wording_format(arena, "the account of %s has expired, so cron runs nothing of it",
-                              definition.user);
-    if (definition.zone != source->zone && !zone_file_open(definition.zone, &zone, why))
-        return wording_format(arena, "CRON_TZ=%.60s: %s", definition.zone, why);
-    set_trigger(source, item, arena, &definition);
-    set_command(item, arena, &definition);
-    if (!set_environment(source, item, arena, &definition))
+    if (problem)
+        return problem;
+    if (source->machine->is_here && has_pam(source->dialect) && has_expired(definition->user))
+        return wording_format(job->arena, "the account of %s has expired, so cron runs nothing of it",
+                              definition->user);
+    if (zone_name && *zone_name && !zone_file_open(zone_name, &zone, why))
+        return wording_format(job->arena, "CRON_TZ=%.60s: %s", zone_name, why);
+    definition->name[0] = 'x'; // any valid name, for the size check below
+    definition->zone = zone_name && *zone_name ? zone_name : definition->zone;
+    definition->directory = home && *home == '/' ? home : NULL;
+    definition->catch_up = DEFINITION_CATCH_UP_NONE;
+    definition->busy =
+        source->dialect->overlaps && !item->is_single ? DEFINITION_BUSY_ALLOW : DEFINITION_BUSY_SKIP;
+    definition->background = DEFINITION_BACKGROUND_KEEP;
+    set_trigger(source, item, job->arena, definition);
+    set_command(item, job->arena, definition);
+    if (!set_environment(source, item, job->arena, definition))
         return "more variables are set for it than a job may have";
-    if (!job_yaml_can_print(&definition))
-        return "it does not fit a job: too long, or its shell is missing";
-    *ret = definition;
-    return NULL;
+    return job_yaml_can_print(definition) ? NULL : "it does not fit a job: too long, or its shell is missing";
 }

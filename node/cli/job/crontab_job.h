@@ -6,18 +6,15 @@
 #ifndef NODE_CLI_JOB_CRONTAB_JOB_H
 #define NODE_CLI_JOB_CRONTAB_JOB_H
 
+#include "node/cli/job/carried.h"
 #include "node/cli/job/crontab.h"
-#include "proto/definition.h"
 
 // What the jobs of one crontab have in common. Borrowed.
 struct crontab_job_source {
     const struct crontab_dialect *dialect;
     const char *path;                      // as it stands in messages
     const char *user;                      // of a person's crontab; NULL: each line names one
-    const char *machine;                   // the node it is of
-    const char *zone;                      // unless a CRON_TZ says otherwise
-    bool is_anywhere;                      // its jobs are not pinned to the machine
-    bool is_here;                          // this is the machine: its users and files count
+    const struct carried_machine *machine; // its zone applies unless the crontab sets CRON_TZ
     bool is_installed;                     // it lies where the daemon looks
     const struct crontab_setting *session; // what the daemon sets before the crontab does
 };
@@ -36,8 +33,8 @@ const char *crontab_job_judge_setting(const struct crontab_dialect *dialect,
 bool crontab_job_merges_starts(const struct crontab_dialect *dialect, const struct definition *definition,
                                int64_t now_ms);
 
-// All but its name. NULL, or why there is none. Both live in `arena`.
+// Fills in a job from carried_begin, except for its name. Returns NULL, or why the line cannot become a job.
 const char *crontab_job_make(const struct crontab_job_source *source, const struct crontab_item *item,
-                             struct arena *arena, struct definition *ret) WARN_UNUSED;
+                             struct carried_job *job) WARN_UNUSED;
 
 #endif
