@@ -8,6 +8,9 @@ add_test(NAME check.symbols COMMAND ${python} -B "${CMAKE_CURRENT_SOURCE_DIR}/ch
 add_test(NAME check.rooms COMMAND ${python} -B "${CMAKE_CURRENT_SOURCE_DIR}/check_rooms.py" "${CMAKE_BINARY_DIR}")
 add_test(NAME check.writers COMMAND ${python} -B "${CMAKE_CURRENT_SOURCE_DIR}/check_writers.py" "${CMAKE_BINARY_DIR}")
 set(checks check.format check.layers check.headers check.sizes check.words check.symbols check.rooms check.writers)
+add_test(NAME check.reference COMMAND ${python} -B "${CMAKE_CURRENT_SOURCE_DIR}/check_reference.py"
+                                      $<TARGET_FILE:reference>)
+list(APPEND checks check.reference)
 if(KATYDID_TESTING)
     add_test(NAME check.release COMMAND ${python} -B "${CMAKE_CURRENT_SOURCE_DIR}/check_release.py"
                                         "${CMAKE_BINARY_DIR}")

@@ -6,6 +6,10 @@ add_executable(manual tools/packaging/manual.c)
 target_compile_definitions(manual PRIVATE _GNU_SOURCE KATYDID_VERSION="${PROJECT_VERSION}")
 target_link_libraries(manual PRIVATE cli io)
 
+# Writes docs/reference/; see tools/generate-docs.
+add_executable(reference tools/docs/reference.c)
+target_link_libraries(reference PRIVATE cli io)
+
 set(made "${CMAKE_BINARY_DIR}/documents")
 set(program ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:katydid>)
 string(TIMESTAMP day "%Y-%m-%d" UTC) # SOURCE_DATE_EPOCH, where that is set
