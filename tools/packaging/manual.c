@@ -117,10 +117,10 @@ static void print_overview(void)
     printf("peer\\-to\\-peer job scheduler\n"
            ".SH SYNOPSIS\n\\fBkatydid\\fR [OPTION]... COMMAND ...\n%s.SH COMMANDS\n",
            DESCRIPTION);
-    for (size_t i = 0; i < command_count(); i++) {
-        const struct command *command = command_get(i);
-        if (command_find_heading(command))
-            print_between(".SS ", command_find_heading(command), "\n");
+    for (size_t i = 0; i < command_count(&command_table); i++) {
+        const struct command *command = command_get(&command_table, i);
+        if (command_find_heading(&command_table, command))
+            print_between(".SS ", command_find_heading(&command_table, command), "\n");
         print_between(".TP\n\\fBkatydid\\-", command->name, "\\fR(1)\n");
         print_between("", command->help, "\n");
     }
@@ -136,11 +136,11 @@ int main(int argc, char **argv)
         fputs("usage: manual FOLDER DATE\n", stderr);
         return 2;
     }
-    for (size_t i = 0; i < command_count(); i++) {
+    for (size_t i = 0; i < command_count(&command_table); i++) {
         char name[64];
-        snprintf(name, sizeof name, "katydid-%s", command_get(i)->name);
+        snprintf(name, sizeof name, "katydid-%s", command_get(&command_table, i)->name);
         begin_page(argv[1], name, argv[2]);
-        print_command(command_get(i));
+        print_command(command_get(&command_table, i));
     }
     begin_page(argv[1], "katydid", argv[2]);
     print_overview();
