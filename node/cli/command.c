@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "node/cli/command_group.h"
-#include "node/cli/output/print.h"
 #include "proto/base.h"
 
 static const struct command_option GLOBAL[] = {
@@ -79,8 +78,13 @@ const struct command_option *command_find_option(const struct command *command, 
 
 char *command_option_describe(const struct command_option *option)
 {
-    const char *value = option->default_text, *alias = option->alias;
-    return print_new("%s%s%s%s%s%s%s", option->help, value ? " (default: " : "", value ? value : "",
-                     value ? ")" : "", option->is_repeatable ? "; may be repeated" : "",
-                     alias ? "; alias: --" : "", alias ? alias : "");
+    struct buffer text = {0};
+    buffer_add_text(&text, option->help);
+    if (option->default_text)
+        buffer_add_format(&text, " (default: %s)", option->default_text);
+    buffer_add_text(&text, option->is_repeatable ? "; may be repeated" : "");
+    if (option->alias)
+        buffer_add_format(&text, "; alias: --%s", option->alias);
+    buffer_add_u8(&text, 0);
+    return (char *)text.data;
 }
