@@ -146,7 +146,7 @@ class CommandLine(story.Story):
         self.assertIn("spread: 10m", self.added("b", "--catch-up-spread", "10m"))
 
     def test_errors_of_add_name_options(self):
-        for options, what in ((("--not-after", "yesterday 12:00", "--not-before", "tomorrow"), "--not-after: it lies before `--not-before`"),
+        for options, what in ((("--not-after", "yesterday 12:00", "--not-before", "tomorrow"), "--not-after: this time is before `--not-before`"),
                               (("--not-before", "nonsense"), "--not-before: `nonsense`: "),
                               (("--zone", "local"), "zone local needs `--spread all` or `--node`"),
                               (("--expires", "5m"), "--expires: this limit requires `--at`"),
