@@ -210,6 +210,34 @@ static void a_run_that_outlived_its_process_is_adopted(void **state)
     assert_non_null(support_room_next(room, EFFECT_QUERY)); // what it said so far
 }
 
+// The decoy has an attempt with the same run id, which a search through all jobs would find first.
+static void adoption_searches_only_the_job_of_the_reported_definition(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("archive");
+    struct job *decoy = support_room_job(room, &definition);
+    definition = support_definition("backup");
+    job = support_room_job(room, &definition);
+    struct frame frame = running(job);
+    frame.run = support_room_claim(room, decoy, frame.start.due_ms, &room->self.id).run;
+    support_room_pass(room, 2 * MINUTE_MS);
+    run_events_frame(&room->schedule, &frame);
+    assert_int_equal(decoy->run_count, 0);
+    assert_int_equal(job->run_count, 1);
+}
+
+static void a_run_with_an_unknown_definition_is_adopted_by_its_claim(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("backup");
+    job = support_room_job(room, &definition);
+    struct frame frame = running(job);
+    frame.run = support_room_claim(room, job, frame.start.due_ms, &room->self.id).run;
+    frame.start.definition.b[0] ^= 1;
+    run_events_frame(&room->schedule, &frame);
+    assert_int_equal(job->run_count, 1);
+}
+
 static void a_run_of_a_job_that_is_not_known_yet_waits_for_it(void **state)
 {
     (void)state;
@@ -265,6 +293,8 @@ int main(void)
         SUPPORT_ROOM_TEST(a_failed_run_is_followed_by_its_retry),
         SUPPORT_ROOM_TEST(output_that_nobody_reads_holds_up_no_command),
         SUPPORT_ROOM_TEST(a_run_that_outlived_its_process_is_adopted),
+        SUPPORT_ROOM_TEST(adoption_searches_only_the_job_of_the_reported_definition),
+        SUPPORT_ROOM_TEST(a_run_with_an_unknown_definition_is_adopted_by_its_claim),
         SUPPORT_ROOM_TEST(a_run_of_a_job_that_is_not_known_yet_waits_for_it),
         SUPPORT_ROOM_TEST(nobody_waits_for_ever_for_what_a_run_was),
         SUPPORT_ROOM_TEST(a_start_by_the_calendar_is_not_repeated_before_the_clock_shows_its_time),

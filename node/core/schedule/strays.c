@@ -1,6 +1,7 @@
 #include "node/core/schedule/strays.h"
 
 #include "crdt/table.h"
+#include "crdt/table_job.h"
 #include "crdt/table_record.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
@@ -96,23 +97,41 @@ void strays_follow(struct schedule *schedule, const struct job *job)
     }
 }
 
-// The claim of a run, where the disk or the memory still knows it.
-static struct job *find_claimed(const struct schedule *schedule, const struct run_id *id,
-                                struct known_key *ret_key, enum ledger_status *ret_status)
+// Returns the job that a definition record belongs to, or NULL if the job is not in memory.
+static struct job *job_of_record(const struct schedule *schedule, const struct table_record *record)
 {
-    for (size_t i = 0; i < schedule->jobs->count; i++) {
-        struct job *job = schedule->jobs->items[i];
-        for (size_t k = 0; k < job->known.count; k++) {
-            const struct known_due *due = &job->known.items[k];
-            for (size_t a = 0; a < due->attempt_count; a++) {
-                if (!run_id_equal(&due->attempts[a].run, id))
-                    continue;
-                *ret_key = due->key;
-                *ret_status = due->attempts[a].status;
-                return job;
-            }
+    const struct table_job_key key = table_job_get_key(record->job);
+    char name[NAME_JOB_ROOM];
+    name_join_job(key.namespace_name, key.name, name);
+    return jobs_find(schedule->jobs, name);
+}
+
+// Returns the attempt with this run id and the key of its occurrence, or NULL if the job has no such attempt.
+static const struct known_attempt *find_attempt(const struct job *job, const struct run_id *id,
+                                                struct known_key *ret_key)
+{
+    for (size_t i = 0; i < job->known.count; i++) {
+        const struct known_attempt *attempt = known_find_attempt(&job->known.items[i], id);
+        if (attempt) {
+            *ret_key = job->known.items[i].key;
+            return attempt;
         }
     }
+    return NULL;
+}
+
+// Returns the job of the run that the frame reports, or NULL. The frame's definition names the job. All jobs
+// are searched only if this node does not have that definition, for example because the disk was full.
+static struct job *find_job(const struct schedule *schedule, const struct frame *frame)
+{
+    const struct table_record *record =
+        table_find_record(&schedule->self->table, &(struct record_id){frame->start.definition});
+    if (record && record->kind == TABLE_RECORD_DEFINITION)
+        return job_of_record(schedule, record);
+    struct known_key key;
+    for (size_t i = 0; i < schedule->jobs->count; i++)
+        if (find_attempt(schedule->jobs->items[i], &frame->run, &key))
+            return schedule->jobs->items[i];
     return NULL;
 }
 
@@ -127,24 +146,16 @@ static bool is_named(const struct schedule *schedule, const struct job *job, con
     return record && record->job == job->row && record->life == job->life;
 }
 
-// The job whose active definition the START named: for a claim that had not reached the disk.
-static struct job *find_defined(const struct schedule *schedule, const struct frame *frame,
-                                struct known_key *ret_key)
+// Reconstructs the key of a run's occurrence from its START frame, for a claim that never reached the disk.
+static struct known_key key_of_start(const struct schedule *schedule, const struct job *job,
+                                     const struct frame_start *start)
 {
-    for (size_t i = 0; i < schedule->jobs->count; i++) {
-        struct job *job = schedule->jobs->items[i];
-        if (!job->row || !is_named(schedule, job, &frame->start))
-            continue;
-        bool is_order = frame->start.trigger == FRAME_TRIGGER_ORDER;
-        *ret_key = (struct known_key){.schedule_version = is_order ? 0 : job->spec.schedule_version,
-                                      .trigger = frame->start.trigger,
-                                      .target = frame->start.targeted ? schedule->self->id
-                                                                      : parts_target(frame->start.part),
-                                      .due_ms = frame->start.due_ms,
-                                      .cause = frame->start.cause_record};
-        return job;
-    }
-    return NULL;
+    bool is_manual = start->trigger == FRAME_TRIGGER_ORDER;
+    return (struct known_key){.schedule_version = is_manual ? 0 : job->spec.schedule_version,
+                              .trigger = start->trigger,
+                              .target = start->targeted ? schedule->self->id : parts_target(start->part),
+                              .due_ms = start->due_ms,
+                              .cause = start->cause_record};
 }
 
 // The disk did not keep the claim. Until the run's result is written, this keeps it from being claimed anew.
@@ -166,12 +177,17 @@ static void note_claim(const struct schedule *schedule, struct job *job, const s
 struct run *strays_adopt(struct schedule *schedule, const struct frame *frame)
 {
     struct known_key key;
-    enum ledger_status status = LEDGER_OPEN;
-    struct job *job = find_claimed(schedule, &frame->run, &key, &status);
-    if (!job && (job = find_defined(schedule, frame, &key)) && !runs_is_unborn(schedule->runs, &key))
-        note_claim(schedule, job, &key, frame);
-    if (!job || status != LEDGER_OPEN)
+    struct job *job = find_job(schedule, frame);
+    if (!job)
         return NULL;
+    const struct known_attempt *attempt = find_attempt(job, &frame->run, &key);
+    if (attempt ? attempt->status != LEDGER_OPEN : !job->row || !is_named(schedule, job, &frame->start))
+        return NULL;
+    if (!attempt) {
+        key = key_of_start(schedule, job, &frame->start);
+        if (!runs_is_unborn(schedule->runs, &key))
+            note_claim(schedule, job, &key, frame);
+    }
     struct run *run = runs_add(schedule->runs, &frame->run, job);
     run->key = key;
     run->attempt = frame->start.attempt;
