@@ -1,44 +1,30 @@
 #include "node/core/core.h"
 
-#include "crdt/authority_log.h"
-#include "crdt/directory.h"
-#include "crdt/event_set.h"
-#include "crdt/table.h"
-#include "crdt/table_job.h"
 #include "gossip/random.h"
 #include "node/core/api/told.h"
 #include "node/core/cause/comings.h"
-#include "node/core/cause/emissions.h"
 #include "node/core/cause/ends.h"
 #include "node/core/event.h"
 #include "node/core/inbox/discovery_follow.h"
 #include "node/core/inbox/fleet_follow.h"
+#include "node/core/inbox/housekeeping.h"
 #include "node/core/inbox/inbox.h"
 #include "node/core/inbox/links_lost.h"
+#include "node/core/inbox/query_router.h"
 #include "node/core/inbox/twin.h"
 #include "node/core/intake/ask.h"
 #include "node/core/intake/clock_judge.h"
 #include "node/core/intake/door.h"
 #include "node/core/intake/jobs_follow.h"
 #include "node/core/intake/learn.h"
-#include "node/core/intake/past.h"
 #include "node/core/job/owner.h"
 #include "node/core/job/story.h"
-#include "node/core/ledger/known.h"
 #include "node/core/membership/twin_state.h"
-#include "node/core/replication/anti_entropy.h"
-#include "node/core/replication/ledger_writer.h"
-#include "node/core/replication/provisional.h"
 #include "node/core/replication/replication.h"
-#include "node/core/replication/retention.h"
 #include "node/core/run/coalesce.h"
 #include "node/core/run/ledger_flush.h"
-#include "node/core/schedule/barred.h"
 #include "node/core/schedule/run_events.h"
-#include "node/core/schedule/self_pause.h"
-#include "node/core/schedule/stall.h"
 #include "node/core/schedule/strays.h"
-#include "node/core/schedule/whole.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/intake_outcome.h"
 #include "node/core/self/outbox.h"
@@ -46,13 +32,10 @@
 #include "node/core/self/zones.h"
 #include "node/core/state.h"
 #include "node/core/transport/discovery.h"
-#include "node/core/transport/door_guests.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/peers.h"
 #include "node/core/transport/sync.h"
-#include "node/core/trigger/bulletin.h"
 #include "node/core/trigger/dependency_trigger.h"
-#include "node/core/trigger/orders.h"
 #include "node/core/trigger/triggers.h"
 #include "proto/heap.h"
 
@@ -60,87 +43,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    CORE_HOUSEKEEPING_MS = 1000,
-    CORE_STEP_JOBS = 1024,           // looked after in one go: a millisecond or so
-    CORE_KNOWN_KEEP_MS = 600 * 1000, // settled due times stay in memory this long, and at least the newest
-    CORE_KNOWN_KEEP_COUNT = 64,
-    CORE_CURSOR_MS = 1800 * 1000,              // a cursor that moved is written this often
-    CORE_EARLY_MAX = 2 * LIMIT_OPEN_COUNT_MAX, // that it runs, and that it ended
-};
-
-// Each room is shown those below it that it uses.
-static void connect(struct core *core)
-{
-    struct self *self = &core->self;
-    core->fleet.self = core->net.self = core->jobs.self = core->ledger.self = core->answers.self = self;
-    core->causes.self = core->runs.self = core->schedule.self = core->takeovers.self = self;
-    core->intake.self = core->api.self = self;
-    core->net.fleet = core->jobs.fleet = core->ledger.fleet = core->causes.fleet = &core->fleet;
-    core->schedule.fleet = core->takeovers.fleet = core->intake.fleet = core->api.fleet = &core->fleet;
-    core->schedule.net = core->ledger.net = core->takeovers.net = core->intake.net = core->api.net =
-        &core->net;
-    core->ledger.jobs = core->causes.jobs = core->runs.jobs = core->schedule.jobs = &core->jobs;
-    core->takeovers.jobs = core->intake.jobs = core->api.jobs = &core->jobs;
-    core->causes.ledger = core->runs.ledger = core->schedule.ledger = &core->ledger;
-    core->takeovers.ledger = core->intake.ledger = core->api.ledger = &core->ledger;
-    core->runs.answers = core->schedule.answers = core->intake.answers = core->api.answers = &core->answers;
-    core->runs.causes = core->schedule.causes = core->intake.causes = &core->causes;
-    core->schedule.runs = core->takeovers.runs = core->intake.runs = core->api.runs = &core->runs;
-    core->takeovers.schedule = core->intake.schedule = &core->schedule;
-    core->intake.takeovers = &core->takeovers;
-    core->api.intake = &core->intake;
-    groups_init(&core->groups, &core->net, &core->jobs);
-    core->schedule.permits = &core->groups.permits;
-}
-
-struct core *core_new(void)
-{
-    struct core *core = base_alloc(1, sizeof *core);
-    connect(core);
-    table_init(&core->self.table);
-    directory_init(&core->self.directory);
-    event_set_init(&core->self.events);
-    return core;
-}
-
-void core_free(struct core *core)
-{
-    if (!core)
-        return;
-    outbox_deinit(&core->self.outbox);
-    fleet_deinit(&core->fleet);
-    peers_deinit(&core->net.peers);
-    links_deinit(&core->net.links);
-    door_guests_deinit(&core->net.door);
-    sync_deinit(&core->net.sync);
-    takeovers_deinit(&core->takeovers);
-    replication_deinit(&core->ledger.replication);
-    anti_entropy_deinit(&core->ledger.anti_entropy);
-    provisional_deinit(&core->ledger.provisional);
-    ask_deinit(&core->intake);
-    coalesce_deinit(&core->runs.held);
-    runs_deinit(&core->runs);
-    strays_deinit(&core->schedule.strays);
-    handover_deinit(&core->schedule.handover);
-    free(core->schedule.readings);
-    answers_deinit(&core->answers);
-    ends_deinit(&core->causes.ends);
-    health_deinit(&core->causes.health);
-    owners_deinit(&core->jobs.owners);
-    jobs_deinit(&core->jobs);
-    groups_deinit(&core->groups);
-    past_deinit(&core->intake.past);
-    ledger_writer_deinit(&core->ledger.writer);
-    zones_deinit(&core->self.zones);
-    comings_deinit(&core->causes.comings);
-    event_set_deinit(&core->self.events);
-    table_deinit(&core->self.table);
-    directory_deinit(&core->self.directory);
-    authority_log_deinit(&core->self.authority);
-    free(core->early);
-    free(core);
-}
+enum { CORE_EARLY_MAX = 2 * LIMIT_OPEN_COUNT_MAX }; // one RUNNING and one ENDED frame per run
 
 static void boot(struct core *core, const struct event_boot *boot)
 {
@@ -357,105 +260,8 @@ static void settled(struct core *core, uint64_t ticket)
     door_settled(&core->intake);
 }
 
-static void write_cursors(struct core *core, struct job *job)
+static void finish_loading(struct core *core)
 {
-    for (size_t i = 0; i < job->trigger_count && job->row; i++) {
-        struct trigger_state *slot = &job->triggers[i];
-        if (slot->cursor.decided_ms - slot->cursor.written_ms < CORE_CURSOR_MS)
-            continue;
-        const struct ledger_cursor cursor =
-            jobs_cursor(&core->jobs, job, slot->trigger, slot->cursor.decided_ms);
-        ledger_writer_cursor(&core->ledger, &cursor);
-        cursor_mark_written(&slot->cursor);
-    }
-}
-
-static void keep_job(struct core *core, struct job *job)
-{
-    takeover_keep_job(&core->takeovers, job);
-    bulletin_keep_job(&core->schedule, job);
-    triggers_look(&core->schedule, job);
-    known_forget(&job->known, core->self.wall_ms - CORE_KNOWN_KEEP_MS, CORE_KNOWN_KEEP_COUNT);
-    core->house.known_count += job->known.count;
-    write_cursors(core, job);
-    stall_tick(&core->schedule, job);
-    schedule_expire(&core->schedule, job);
-    whole_advance(&core->schedule, job);
-    schedule_show(&core->schedule, job);
-    barred_tick(&core->schedule, job);
-    jobs_tick(&core->intake, job);
-    struct table_job *row = job->spec.is_paused ? jobs_row(&core->jobs, job->name) : NULL;
-    if (row && !table_job_is_paused(row, core->self.wall_ms))
-        jobs_follow(&core->intake, row);
-}
-
-// A part of those that are left of this second: with many thousands all at once would hold up everything
-// else.
-static void keep_jobs(struct core *core)
-{
-    size_t left = MIN_OF(core->house.left_count, core->jobs.count);
-    size_t end = left > CORE_STEP_JOBS ? left - CORE_STEP_JOBS : 0;
-    while (left > end)
-        keep_job(core, core->jobs.items[--left]);
-    core->house.left_count = left;
-    bulletin_send(&core->schedule);
-    if (!left)
-        core->jobs.known_count = core->house.known_count;
-}
-
-static void prune(struct core *core)
-{
-    table_prune(&core->self.table, clock_old_ms(&core->self));
-    intake_follow(&core->intake);
-}
-
-static void keep_house(struct core *core)
-{
-    core->housekeeping_ms = core->self.now_ms + CORE_HOUSEKEEPING_MS;
-    takeover_tick(&core->takeovers);
-    links_tick(&core->net);
-    replication_tick(&core->ledger);
-    anti_entropy_tick(&core->ledger);
-    emissions_keep_house(&core->causes);
-    comings_keep_house(&core->causes);
-    triggers_keep_house(&core->schedule);
-    bulletin_keep_house(&core->schedule);
-    provisional_tick(&core->ledger);
-    twin_tick(core);
-    past_tick(&core->intake);
-    orders_tick(&core->schedule);
-    dispatch_keep_house(&core->schedule);
-    handover_offer(&core->schedule);
-    core->house = (struct core_house){.left_count = core->jobs.count};
-    keep_jobs(core);
-    if (core->self.now_ms / CORE_HOUSEKEEPING_MS % 60 == 0) {
-        retention_tick(&core->ledger);
-        prune(core);
-    }
-}
-
-static void row_read(struct core *core, uint64_t query, const struct event_row *row)
-{
-    if (!query)
-        load_row(core, row);
-    else if (!anti_entropy_row(&core->ledger, query, row) && !takeover_row(&core->takeovers, query, row) &&
-             !ask_row(&core->intake, query, row) && !run_events_row(&core->schedule, query, row) &&
-             !self_pause_row(&core->schedule, query, row) && !bulletin_row(&core->schedule, query, row) &&
-             !readout_row(&core->intake, query, row))
-        api_row(&core->api, query, row, &core->self.id);
-}
-
-static void rows_read(struct core *core, uint64_t query, bool failed, bool more)
-{
-    if (query) {
-        if (!anti_entropy_rows_done(&core->ledger, query, more) &&
-            !takeover_rows_done(&core->takeovers, query) && !ask_rows_done(&core->intake, query, failed) &&
-            !run_events_rows_done(&core->schedule, query, more) &&
-            !self_pause_rows_done(&core->schedule, query) && !bulletin_rows_done(&core->schedule, query) &&
-            !readout_rows_done(&core->intake, query))
-            api_rows_done(&core->api, query, failed);
-        return;
-    }
     intake_retry(&core->intake);
     fleet_loaded(core);
     core->self.is_loaded = true;
@@ -470,10 +276,17 @@ static void step(struct core *core, const struct event *event)
         boot(core, &event->is.boot);
         return;
     case EVENT_ROW:
-        row_read(core, event->is.row.query, &event->is.row.row);
+        if (event->is.row.query)
+            query_router_row(core, event->is.row.query, &event->is.row.row);
+        else
+            load_row(core, &event->is.row.row);
         return;
     case EVENT_ROWS_DONE:
-        rows_read(core, event->is.rows_done.query, event->is.rows_done.failed, event->is.rows_done.more);
+        if (event->is.rows_done.query)
+            query_router_done(core, event->is.rows_done.query, event->is.rows_done.failed,
+                              event->is.rows_done.more);
+        else
+            finish_loading(core);
         return;
     case EVENT_DEADLINE:
         return; // what is due is looked for after every event
@@ -575,12 +388,7 @@ static void tick(struct core *core)
     api_tick(&core->api);
     triggers_tick(&core->schedule);
     dependency_trigger_tick(&core->schedule);
-    if (core->self.now_ms >= core->housekeeping_ms)
-        keep_house(core);
-    else if (core->house.left_count && !core->self.effort.is_brief)
-        keep_jobs(core);
-    else if (core->self.table.pruning && !core->self.effort.is_brief)
-        prune(core);
+    housekeeping_tick(core);
     groups_tick(&core->groups);
     dispatch_run(&core->schedule);
 }

@@ -22,7 +22,7 @@ def modules(prefix, names):
 # its subfolders) or a file name without suffix; the file name takes precedence.
 ORDER = [
     *modules("node/core", "event+effect calendar+calendar/text queue ledger self membership transport job group "
-                          "replication client cause run schedule trigger ownership intake api inbox+core+state"),
+                          "replication client cause run schedule trigger ownership intake api inbox+core+core_setup+state"),
     *modules("node/io", "capacity+clock+file+file_update+gap+memory+notice+socket+worker+zone_source+store/ballast"),
     *modules("node/io/runner", "disk sandbox trust exec when ../watch+watches authorize bequest+succession ."),
     *modules("node/io", "store feed+control_server http ."),

@@ -3,6 +3,7 @@
 #include "gossip/members.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/schedule/launch.h"
+#include "node/core/self/query_id.h"
 #include "proto/arena.h"
 #include "tests/unit/support_room.h"
 
@@ -216,7 +217,8 @@ static struct message_taken_job answer_to(size_t number)
 // The disk has nothing to add.
 static void end_queries(void)
 {
-    for (uint64_t query = 1; query <= room->self.last_query; query++)
+    uint64_t next = query_id_new(&room->self, QUERY_TAKEOVER);
+    for (uint64_t query = next - room->self.last_query + 1; query < next; query++)
         (void)takeover_rows_done(&room->takeovers, query);
 }
 

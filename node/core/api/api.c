@@ -10,6 +10,7 @@
 #include "node/core/ledger/history_page.h"
 #include "node/core/ledger/row.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/self/query_id.h"
 #include "node/core/self/self.h"
 #include "proto/message.h"
 
@@ -128,7 +129,7 @@ static void all_said(struct api *api, struct answer *answer)
 
 void api_ask_latest(struct api *api, struct answer *answer)
 {
-    answer->query = ++api->self->last_query;
+    answer->query = query_id_new(api->self, QUERY_API);
     answer->deadline_ms = api->self->now_ms + ASK_PATIENCE_MS;
     answer->waiting = ask_latest(api->intake, answer);
     if (!answer->waiting)

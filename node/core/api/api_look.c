@@ -7,6 +7,7 @@
 #include "node/core/intake/ask.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/self/query_id.h"
 #include "node/core/self/self.h"
 
 enum { LOOK_NODE_COUNT_MAX = 8 }; // where there are more they are mostly alike
@@ -35,7 +36,7 @@ void api_look(struct api *api, uint64_t client, const struct control_request *re
     struct node_id nodes[LOOK_NODE_COUNT_MAX];
     size_t count = job && job->row ? choose_nodes(api, job, nodes) : 0;
     struct answer *answer = answer_new(api->answers, client, request);
-    answer->query = ++api->self->last_query;
+    answer->query = query_id_new(api->self, QUERY_API);
     answer->deadline_ms = api->self->now_ms + ASK_PATIENCE_MS;
     answer->waiting = count ? ask_look(api->intake, answer, job, nodes, count) : 0;
     if (!answer->waiting)

@@ -11,6 +11,7 @@
 #include "node/core/intake/readout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/self/query_id.h"
 #include "node/core/self/self.h"
 
 #include <stdio.h>
@@ -56,7 +57,7 @@ void api_metrics(struct api *api, uint64_t client, const struct control_request 
             (struct answer_source){.node = node->id, .ask_ms = can_tell ? api->self->now_ms : UINT64_MAX};
     }
     answer->stage = ANSWER_METERING;
-    answer->query = ++api->self->last_query;
+    answer->query = query_id_new(api->self, QUERY_API);
     answer->waiting = 1; // api_metrics_more, which alone says when all is said
     answer->poll_ms = api->self->now_ms;
 }

@@ -7,6 +7,7 @@
 #include "node/core/intake/intake.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/schedule/queue_view.h"
+#include "node/core/self/query_id.h"
 #include "node/core/self/self.h"
 #include "proto/message.h"
 
@@ -31,7 +32,7 @@ void api_queue(struct api *api, uint64_t client, const struct control_request *r
     if (!request->name_count || node_id_is_among(&api->self->id, nodes, request->name_count))
         queue_view_tell(api->intake->schedule,
                         &(struct queue_view){answer->job, answer->limit, pass_on, &listener});
-    answer->query = ++api->self->last_query;
+    answer->query = query_id_new(api->self, QUERY_API);
     answer->deadline_ms = api->self->now_ms + ASK_PATIENCE_MS;
     answer->waiting = ask_queues(api->intake, answer, nodes, request->name_count);
     if (!answer->waiting)

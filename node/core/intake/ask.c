@@ -18,6 +18,7 @@
 #include "node/core/run/runs.h"
 #include "node/core/schedule/queue_view.h"
 #include "node/core/self/outbox.h"
+#include "node/core/self/query_id.h"
 #include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
@@ -152,7 +153,7 @@ static size_t ask_others(struct intake *intake, struct answer *answer, const str
 
 void ask_fleet(struct intake *intake, struct answer *answer, struct effect_query *query)
 {
-    answer->query = query->query = ++intake->self->last_query;
+    answer->query = query->query = query_id_new(intake->self, QUERY_API);
     answer->waiting = 1;
     answer->deadline_ms = intake->self->now_ms + ASK_PATIENCE_MS;
     answer->unreachable_count = 0;
@@ -329,8 +330,8 @@ static void query_history(struct intake *intake, const struct node_id *from, con
         kind++;
     struct ask_question *question =
         APPEND(intake->questions, intake->question_count, intake->question_capacity);
-    *question =
-        (struct ask_question){.from = *from, .number = ask->number, .query = ++intake->self->last_query};
+    *question = (struct ask_question){
+        .from = *from, .number = ask->number, .query = query_id_new(intake->self, QUERY_PEER)};
     memcpy(question->job, ask->job, sizeof question->job);
     struct effect_query query = {.query = question->query,
                                  .kind = kind,

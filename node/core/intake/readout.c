@@ -6,6 +6,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/self/query_id.h"
 #include "node/core/self/self.h"
 #include "node/core/trigger/bulletin.h"
 
@@ -21,7 +22,7 @@ static bool knows_space(struct intake *intake)
     if (readout->heard_ms && self->now_ms < readout->heard_ms + READOUT_SPACE_MS)
         return true;
     if (!readout->query) {
-        readout->query = ++self->last_query;
+        readout->query = query_id_new(self, QUERY_METRICS);
         readout->asked_ms = self->now_ms;
         outbox_query(&self->outbox,
                      &(struct effect_query){.query = readout->query, .kind = EFFECT_QUERY_SPACE});

@@ -20,6 +20,7 @@
 #include "node/core/schedule/stall.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/outbox.h"
+#include "node/core/self/query_id.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
 #include "proto/change.h"
@@ -134,7 +135,7 @@ static void look(struct takeovers *takeovers, struct takeover_answer *answer, st
     assert(shape->item < answer->item_count);
     *APPEND(answer->queries, answer->query_count, answer->query_capacity) = *shape;
     answer->unfinished++;
-    query->query = ++takeovers->self->last_query;
+    query->query = query_id_new(takeovers->self, QUERY_TAKEOVER);
     if (answer->query_count == 1)
         answer->first_query = query->query;
     assert(query->query == answer->first_query + answer->query_count - 1); // what find_query goes by

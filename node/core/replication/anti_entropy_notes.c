@@ -7,6 +7,7 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/self/outbox.h"
+#include "node/core/self/query_id.h"
 #include "node/core/self/self.h"
 
 #include <stdlib.h>
@@ -48,7 +49,7 @@ void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_look *s
     struct anti_entropy *copies = &ledger->anti_entropy;
     struct anti_entropy_look *look = APPEND(copies->looks, copies->look_count, copies->look_capacity);
     *look = *shape;
-    look->query = query->query = ++ledger->self->last_query;
+    look->query = query->query = query_id_new(ledger->self, QUERY_ANTI_ENTROPY);
     outbox_query(&ledger->self->outbox, query);
 }
 

@@ -7,6 +7,7 @@
 #include "node/core/run/pattern.h"
 #include "node/core/run/runs.h"
 #include "node/core/self/outbox.h"
+#include "node/core/self/query_id.h"
 #include "node/core/self/self.h"
 #include "proto/envelope.h"
 #include "proto/frame.h"
@@ -71,7 +72,7 @@ bool log_has_seen(const struct log *log, enum log_sign sign)
 
 static void query_page(struct runs *runs, struct log *log)
 {
-    log->query = ++runs->self->last_query;
+    log->query = query_id_new(runs->self, QUERY_RUN_LOG);
     const struct effect_query query = {.query = log->query,
                                        .kind = EFFECT_QUERY_SEGMENTS,
                                        .job = "",

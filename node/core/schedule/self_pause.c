@@ -12,6 +12,7 @@
 #include "node/core/schedule/stall.h"
 #include "node/core/self/clock.h"
 #include "node/core/self/outbox.h"
+#include "node/core/self/query_id.h"
 #include "node/core/self/self.h"
 #include "proto/definition.h"
 #include "proto/sorted.h"
@@ -20,7 +21,7 @@
 
 static void read_disk(struct schedule *schedule, struct job *job)
 {
-    const struct effect_query query = {.query = ++schedule->self->last_query,
+    const struct effect_query query = {.query = query_id_new(schedule->self, QUERY_CIRCUIT_BREAKER),
                                        .kind = EFFECT_QUERY_RUNS,
                                        .job = job->name,
                                        .limit = STREAK_COUNT_MAX};

@@ -25,7 +25,7 @@ bool outbox_next(struct outbox *outbox, struct effect *ret_effect);
 uint64_t outbox_write(struct outbox *outbox, const struct effect_write *write);
 // The same of a row of meta that must be kept. An empty value forgets the key.
 uint64_t outbox_write_meta(struct outbox *outbox, const char *key, struct bytes value);
-// The caller has numbered it (self.last_query); the rows come as events with that number.
+// The caller sets the id (query_id_new). The result rows arrive as events that carry this id.
 void outbox_query(struct outbox *outbox, const struct effect_query *query);
 void outbox_frame(struct outbox *outbox, const struct frame *frame);
 void outbox_reply(struct outbox *outbox, uint64_t client, const struct control_reply *reply);

@@ -13,6 +13,7 @@
 #include "node/core/schedule/schedule.h"
 #include "node/core/schedule/stall.h"
 #include "node/core/self/outbox.h"
+#include "node/core/self/query_id.h"
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
 #include "proto/sorted.h"
@@ -64,7 +65,7 @@ static void read_disk(struct schedule *schedule, struct job *job)
         return;
     job->health.is_asked = true;
     const struct effect_query query = {
-        .query = ++schedule->self->last_query,
+        .query = query_id_new(schedule->self, QUERY_HEALTH),
         .kind = EFFECT_QUERY_RUNS,
         .job = job->name,
         .since_ms = job->health.is_channel ? MAX_OF(schedule->self->wall_ms - READ_CHANNEL_MS, 0) : 0,
@@ -197,7 +198,7 @@ bool bulletin_recall(struct schedule *schedule, struct job *job)
     if (own->is_recalling || schedule->causes->health.reading_count >= HEALTH_READING_COUNT_MAX)
         return own->is_recalled;
     own->is_recalling = true;
-    begin_reading(schedule, &(struct effect_query){.query = ++schedule->self->last_query,
+    begin_reading(schedule, &(struct effect_query){.query = query_id_new(schedule->self, QUERY_HEALTH),
                                                    .kind = EFFECT_QUERY_ENDS,
                                                    .job = job->name,
                                                    .target = jobs_target(schedule->jobs, job),

@@ -1,0 +1,101 @@
+// core_setup.c - creates and destroys a core. core.c has its event handling.
+#include "node/core/core.h"
+
+#include "crdt/authority_log.h"
+#include "crdt/directory.h"
+#include "crdt/event_set.h"
+#include "crdt/table.h"
+#include "node/core/cause/comings.h"
+#include "node/core/cause/ends.h"
+#include "node/core/inbox/fleet_follow.h"
+#include "node/core/intake/ask.h"
+#include "node/core/intake/past.h"
+#include "node/core/job/owner.h"
+#include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/ledger_writer.h"
+#include "node/core/replication/provisional.h"
+#include "node/core/replication/replication.h"
+#include "node/core/run/coalesce.h"
+#include "node/core/schedule/strays.h"
+#include "node/core/self/outbox.h"
+#include "node/core/self/zones.h"
+#include "node/core/state.h"
+#include "node/core/transport/door_guests.h"
+#include "node/core/transport/links.h"
+#include "node/core/transport/peers.h"
+#include "node/core/transport/sync.h"
+
+#include <stdlib.h>
+
+// Gives each module pointers to the lower modules that it uses.
+static void connect(struct core *core)
+{
+    struct self *self = &core->self;
+    core->fleet.self = core->net.self = core->jobs.self = core->ledger.self = core->answers.self = self;
+    core->causes.self = core->runs.self = core->schedule.self = core->takeovers.self = self;
+    core->intake.self = core->api.self = self;
+    core->net.fleet = core->jobs.fleet = core->ledger.fleet = core->causes.fleet = &core->fleet;
+    core->schedule.fleet = core->takeovers.fleet = core->intake.fleet = core->api.fleet = &core->fleet;
+    core->schedule.net = core->ledger.net = core->takeovers.net = core->intake.net = core->api.net =
+        &core->net;
+    core->ledger.jobs = core->causes.jobs = core->runs.jobs = core->schedule.jobs = &core->jobs;
+    core->takeovers.jobs = core->intake.jobs = core->api.jobs = &core->jobs;
+    core->causes.ledger = core->runs.ledger = core->schedule.ledger = &core->ledger;
+    core->takeovers.ledger = core->intake.ledger = core->api.ledger = &core->ledger;
+    core->runs.answers = core->schedule.answers = core->intake.answers = core->api.answers = &core->answers;
+    core->runs.causes = core->schedule.causes = core->intake.causes = &core->causes;
+    core->schedule.runs = core->takeovers.runs = core->intake.runs = core->api.runs = &core->runs;
+    core->takeovers.schedule = core->intake.schedule = &core->schedule;
+    core->intake.takeovers = &core->takeovers;
+    core->api.intake = &core->intake;
+    groups_init(&core->groups, &core->net, &core->jobs);
+    core->schedule.permits = &core->groups.permits;
+}
+
+struct core *core_new(void)
+{
+    struct core *core = base_alloc(1, sizeof *core);
+    connect(core);
+    table_init(&core->self.table);
+    directory_init(&core->self.directory);
+    event_set_init(&core->self.events);
+    return core;
+}
+
+void core_free(struct core *core)
+{
+    if (!core)
+        return;
+    outbox_deinit(&core->self.outbox);
+    fleet_deinit(&core->fleet);
+    peers_deinit(&core->net.peers);
+    links_deinit(&core->net.links);
+    door_guests_deinit(&core->net.door);
+    sync_deinit(&core->net.sync);
+    takeovers_deinit(&core->takeovers);
+    replication_deinit(&core->ledger.replication);
+    anti_entropy_deinit(&core->ledger.anti_entropy);
+    provisional_deinit(&core->ledger.provisional);
+    ask_deinit(&core->intake);
+    coalesce_deinit(&core->runs.held);
+    runs_deinit(&core->runs);
+    strays_deinit(&core->schedule.strays);
+    handover_deinit(&core->schedule.handover);
+    free(core->schedule.readings);
+    answers_deinit(&core->answers);
+    ends_deinit(&core->causes.ends);
+    health_deinit(&core->causes.health);
+    owners_deinit(&core->jobs.owners);
+    jobs_deinit(&core->jobs);
+    groups_deinit(&core->groups);
+    past_deinit(&core->intake.past);
+    ledger_writer_deinit(&core->ledger.writer);
+    zones_deinit(&core->self.zones);
+    comings_deinit(&core->causes.comings);
+    event_set_deinit(&core->self.events);
+    table_deinit(&core->self.table);
+    directory_deinit(&core->self.directory);
+    authority_log_deinit(&core->self.authority);
+    free(core->early);
+    free(core);
+}
