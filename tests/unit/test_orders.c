@@ -57,6 +57,22 @@ static void an_order_is_carried_out_once(void **state)
     assert_int_equal(job->pending.items[0].cause, FRAME_ORDERED);
 }
 
+// `why JOB TIME` finds a manual run or an event's run by the time of its claim.
+static void runs_requested_in_one_millisecond_get_different_times(void **state)
+{
+    (void)state;
+    struct order order = order_of(ORDER_RUN);
+    give(&order);
+    order.random[0] = 2;
+    give(&order);
+    assert_int_equal(job->pending_count, 2);
+    for (size_t i = 0; i < 2; i++) {
+        const struct known_due *due = known_find(&job->known, &job->pending[i].key);
+        assert_int_equal(due->attempts[0].claimed_ms, room->self.wall_ms + (int64_t)i);
+        assert_int_equal(job->pending[i].start_ms, due->attempts[0].claimed_ms);
+    }
+}
+
 static void an_order_for_others_or_another_life_is_left_to_them(void **state)
 {
     (void)state;
@@ -151,6 +167,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(an_order_is_carried_out_once),
+        TEST(runs_requested_in_one_millisecond_get_different_times),
         TEST(an_order_for_others_or_another_life_is_left_to_them),
         TEST(an_order_that_nobody_took_up_is_told_as_missed),
         TEST(past_due_times_run_anew_as_their_order_says),

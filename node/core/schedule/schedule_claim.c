@@ -175,12 +175,32 @@ void schedule_skip(struct schedule *schedule, struct job *job, const struct jobs
     schedule_close_due(schedule, job, &pending->key, pending->step_ms, &shape);
 }
 
+// An occurrence without a due time (event, manual run) is listed under the time of its first claim, and users
+// pass that time to `why`. Returns the first millisecond from `at_ms` on that lies after the job's other such
+// claims by this node. Claims more than 1 s ahead date from before a clock jump and are ignored.
+static int64_t unique_claim_ms(const struct schedule *schedule, const struct job *job, int64_t at_ms)
+{
+    int64_t unique_ms = at_ms;
+    for (size_t i = 0; i < job->known.count && !job->known.items[i].key.due_ms; i++) {
+        const struct known_due *due = &job->known.items[i];
+        if (due->attempt_count && node_id_equal(&due->attempts[0].executor, &schedule->self->id) &&
+            due->attempts[0].claimed_ms < at_ms + 1000)
+            unique_ms = MAX_OF(unique_ms, due->attempts[0].claimed_ms + 1);
+    }
+    return unique_ms;
+}
+
 void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     assert(job->tenure.role == TENURE_OWNER && job->tenure.epoch.number > 0);
     assert(pending->attempt <= LIMIT_ATTEMPT_MAX); // or others refuse the claim
     struct jobs_pending added = *pending;
     struct ledger_claim made = schedule_claim_of(schedule, job, &pending->key, pending->attempt);
+    if (!pending->key.due_ms && made.at_ms == schedule->self->wall_ms &&
+        !jobs_is_part(job, &pending->key.target) && !known_find(&job->known, &pending->key)) {
+        made.at_ms = unique_claim_ms(schedule, job, made.at_ms);
+        added.start_ms = MAX_OF(added.start_ms, made.at_ms);
+    }
     added.step_ms = coalesce_step_ms(job, &pending->key);
     schedule_write_claim(schedule, job, &made);
     jobs_add_pending(job, &added);
