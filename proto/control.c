@@ -44,7 +44,7 @@ CODEC_FUNCTIONS(control_request, struct control_request, REQUEST);
 static const struct codec_field PROBLEM_FIELDS[] = {
     CODEC_NUMBER(1, struct control_problem, matter, 0, CONTROL_OF_MORE),
     CODEC_TEXT(2, struct control_problem, subject, LIMIT_TEXT_SIZE_MAX),
-    CODEC_TEXT(3, struct control_problem, text, LIMIT_TEXT_SIZE_MAX),
+    CODEC_REASON(3, struct control_problem, text),
 };
 static const struct codec_record PROBLEM = {CODEC_ROWS(PROBLEM_FIELDS, struct control_problem)};
 
@@ -80,7 +80,7 @@ static const struct codec_field STATUS_FIELDS[] = {
     CODEC_ANY(29, struct control_status, repair_bytes),
     CODEC_ANY(30, struct control_status, rejected),
     CODEC_ANY(31, struct control_status, records),
-    CODEC_TEXT(32, struct control_status, clock_reason, LIMIT_TEXT_SIZE_MAX),
+    CODEC_REASON(32, struct control_status, clock_reason),
     CODEC_ANY(33, struct control_status, clock_error_ms),
     CODEC_ANY(34, struct control_status, clock_peers),
     CODEC_ANY(35, struct control_status, clock_offset_ms),
@@ -198,7 +198,7 @@ static const struct codec_field WHY_FIELDS[] = {
     CODEC_JOB_TEXT(1, struct control_why, job),
     CODEC_ANY(2, struct control_why, due_ms),
     CODEC_NUMBER(3, struct control_why, status, 0, LEDGER_OK),
-    CODEC_TEXT(4, struct control_why, reason, LIMIT_TEXT_SIZE_MAX),
+    CODEC_REASON(4, struct control_why, reason),
     CODEC_TEXT(5, struct control_why, owner, LIMIT_TEXT_SIZE_MAX),
     CODEC_TEXT(6, struct control_why, node, LIMIT_TEXT_SIZE_MAX),
     CODEC_ID_OR_ZERO(7, struct control_why, run),
@@ -228,11 +228,12 @@ static void write_why(const void *in, struct arena *room, void *message)
 static const struct codec_field STORY_FIELDS[] = {
     CODEC_ANY(1, struct control_story, at_ms),
     CODEC_TEXT(2, struct control_story, node, LIMIT_TEXT_SIZE_MAX),
-    CODEC_TEXT(3, struct control_story, what, LIMIT_TEXT_SIZE_MAX),
+    CODEC_REASON(3, struct control_story, what),
     CODEC_JOB_TEXT(4, struct control_story, job),
     CODEC_ANY(5, struct control_story, stamp),
     CODEC_NUMBER(70, struct control_story, kind, CONTROL_STORY_OTHER, CONTROL_STORY_BACK),
     CODEC_TEXT(71, struct control_story, about, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(72, struct control_story, is_internal),
 };
 
 static const struct codec_field PUT_FIELDS[] = {

@@ -98,7 +98,8 @@ enum control_matter { // what a finding is about
 
 struct control_problem {
     enum control_matter matter;
-    const char *subject, *text;
+    const char *subject;
+    const char *text; // a packed reason: REASON_FINDING_*
 };
 
 struct control_status {
@@ -116,7 +117,7 @@ struct control_status {
     bool takes_work, drained, clock_trusted;
     bool isolated;            // no other node answers this one
     bool is_copy;             // of a node that lives elsewhere
-    const char *clock_reason; // why it is not trusted
+    const char *clock_reason; // packed: why the clock is not trusted
     uint32_t clock_error_ms;  // 0: nobody can tell
     uint32_t clock_peers;     // clocks it was compared with
     int64_t clock_offset_ms;  // from the middle of those
@@ -126,7 +127,7 @@ struct control_status {
     uint64_t up_ms;
     const char *const *listen; // addresses
     size_t listen_count;
-    const char *const *problems; // one sentence each: what needs a person
+    const char *const *problems; // packed reasons: what needs attention
     size_t problem_count;
     const struct control_problem *findings; // the same, with what each is about
     size_t finding_count;
@@ -231,10 +232,11 @@ struct control_story {
     int64_t at_ms;
     uint64_t stamp;
     const char *node;
-    const char *what;
+    const char *what; // a packed reason
     const char *job;
     enum control_story_kind kind;
     const char *about; // another node
+    bool is_internal;  // routine; `why` shows it only with --all
 };
 
 struct control_why {

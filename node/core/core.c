@@ -120,8 +120,8 @@ static void become_ready(struct core *core)
     zones_want_version(&core->self);
     triggers_ready(&core->schedule);
     comings_ready(&core->causes);
-    story_add(&core->self, NULL, NULL, STORY_STARTED "%llu",
-              (unsigned long long)(core->self.generation >> MEMBER_GENERATION_CHANCE_BITS));
+    story_add(&core->self, NULL, NULL, REASON_LOG_AGENT_STARTED,
+              core->self.generation >> MEMBER_GENERATION_CHANCE_BITS);
     core->fleet.returned_ms = core->self.now_ms;
     fleet_renew(&core->fleet);
     fleet_dirty(&core->fleet);
@@ -171,8 +171,7 @@ static void slots_changed(struct core *core, uint16_t slots)
     queue_set_processes(&core->jobs.queue, slots);
     if (!is_news || !core->self.is_ready)
         return;
-    story_add(&core->self, NULL, NULL,
-              slots ? "the runner starts jobs again" : "the runner can start nothing");
+    story_add(&core->self, NULL, NULL, slots ? REASON_LOG_RUNNER_RECOVERED : REASON_LOG_RUNNER_FAILED);
     fleet_renew(&core->fleet);
     fleet_dirty(&core->fleet);
 }
@@ -234,15 +233,14 @@ static void runner_frame(struct core *core, const struct frame *frame)
 
 static void storage_changed(struct core *core, enum event_storage storage)
 {
-    static const char *const text[] = {"the disk has room again",
-                                       "the disk is full: no new definitions are taken",
-                                       "the disk does not keep what is written: nothing is claimed here"};
+    static const enum reason_code CODES[] = {REASON_LOG_DISK_RECOVERED, REASON_LOG_DISK_FULL,
+                                             REASON_LOG_DISK_FAILED};
     if (core->self.storage == storage)
         return;
     core->self.storage = storage;
     outbox_notice(&core->self.outbox, storage == EVENT_STORAGE_OK ? EFFECT_INFO : EFFECT_ERROR, "%s",
-                  text[storage]);
-    story_add(&core->self, NULL, NULL, "%s", text[storage]);
+                  reason_text(reason_make(CODES[storage]).packed).text);
+    story_add(&core->self, NULL, NULL, CODES[storage]);
     takeover_settled(&core->takeovers);
     if (storage == EVENT_STORAGE_FAILED)
         api_broken(&core->api);
@@ -356,8 +354,7 @@ static void slept(struct core *core, uint64_t gap_ms)
 {
     outbox_notice(&core->self.outbox, EFFECT_WARNING, "this node was stopped or asleep for %llu ms",
                   (unsigned long long)gap_ms);
-    story_add(&core->self, NULL, NULL, "was stopped or asleep for %llu ms; takes its jobs anew",
-              (unsigned long long)gap_ms);
+    story_add(&core->self, NULL, NULL, REASON_LOG_SLEPT, gap_ms);
     takeover_drop_all(&core->takeovers);
     groups_forget(&core->groups);
     if (gap_ms > CORE_SUSPEND_MS)

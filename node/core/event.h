@@ -54,7 +54,7 @@ struct event_story {
     struct hash occurrence;  // zero: not about one due time
     uint64_t stamp;
     struct node_id node;
-    const char *what;
+    const char *what; // a packed reason
 };
 
 struct event_row {

@@ -1,7 +1,7 @@
 // findings.jsx - what needs a person, as `katydid status` lists it, each with the way to its subject.
 import { partsOf } from "./api.js";
 import { useAsk } from "./live.js";
-import { NodeLink, Relative, Sentence } from "./parts.jsx";
+import { Linked, NodeLink, Relative } from "./parts.jsx";
 import { linkTo, linkToRun } from "./route.js";
 import { count, isWrong, number, some } from "./words.js";
 
@@ -18,7 +18,7 @@ function LastFailure({ job }) {
     return run && isWrong(run.outcome) && (
         <div class="quiet">
             <Relative atMs={run.ended_ms || run.due_ms} />{run.node && <> on <NodeLink name={run.node} /></>}
-            {run.reason && `: ${run.reason}`} · <a class="tight" href={linkToRun(run)}>log and story</a>
+            {run.reason && `: ${run.reason}`} · <a class="tight" href={linkToRun(run)}>log and events</a>
         </div>
     );
 }
@@ -27,7 +27,7 @@ function LastFailure({ job }) {
 export function findingOf({ name, last, problem }) {
     const [, channel] = /^notify\/(.*)/.exec(name) ?? [], what = problem ?? last?.outcome ?? "failed";
     if (channel) return { matter: "channel", subject: name, text: `channel ${channel} cannot send: ${what}; \`katydid notify test ${channel}\`` };
-    return { matter: "job", subject: name, text: `job ${name}: ${what}${what.includes("`") ? "" : `; \`katydid why ${name}\``}` };
+    return { matter: "job", subject: name, text: `job ${name}: ${what}${problem ? "" : `; \`katydid why ${name}\``}` };
 }
 
 // The status has room for 15, and jobs come last. So that a hall without power hides no job, many nodes that are away
@@ -40,7 +40,7 @@ export function useFindings(findings, members) {
     const jobs = partsOf(answer, "job"), moreCount = (partsOf(answer, "tally")[0]?.match_count ?? 0) - jobs.length;
     const isToldElse = (finding) => finding === rest || (rest && isOfJob(finding)) || (areMany && finding.matter === "node" && away.includes(finding.subject));
     return [
-        areMany && { link: linkTo("nodes", "", { search: "dead" }), text: `${number(away.length)} nodes have not answered: ${some(away)}` },
+        areMany && { link: linkTo("nodes", "", { search: "dead" }), text: `${number(away.length)} nodes are offline: ${some(away)}` },
         ...findings.filter((finding) => !isToldElse(finding)),
         rest && !areMany && !findings.some(isOfJob) && { link: linkTo("nodes"), text: rest.text },
         ...jobs.map(findingOf),
@@ -48,19 +48,17 @@ export function useFindings(findings, members) {
     ].filter(Boolean);
 }
 
-function linkOf({ matter, subject, link }) {
-    if (link) return link;
+function linkOf({ matter, subject }) {
     if (isOfJob({ matter })) return linkTo("jobs", subject);
     return subject && matter !== "operator" ? linkTo("nodes", subject) : "";
 }
 
-// The words at its beginning that name the subject are the link.
+// A summary line has a `link` of its own. In any other finding, the name of its subject is the link.
 function Finding({ finding }) {
-    const { subject, text } = finding, link = linkOf(finding);
-    const [start = ""] = (link && /^(?:(?:job|node|channel) [^ :]+|and [\d,]+ more.*|[\d,]+ nodes)/.exec(text)) || [];
+    const { subject, text, link } = finding;
     return (
         <li class="note bad">
-            {start && <a href={link}>{start}</a>}<Sentence text={text.slice(start.length)} />
+            {link ? <a href={link}>{text}</a> : <Linked text={text} word={subject?.replace(/^notify\//, "")} link={linkOf(finding)} />}
             {isOfJob(finding) && subject && <LastFailure job={subject} />}
         </li>
     );

@@ -23,7 +23,7 @@ function Head({ node, members }) {
     const all = node.members.alive + node.members.suspect + away + unheard;
     return (
         <>
-            <h1>{node.findings.length ? <State word="This needs you" tone="bad" /> : <State word="All is well" tone="good" />}</h1>
+            <h1>{node.findings.length ? <State word="Needs attention" tone="bad" /> : <State word="No problems" tone="good" />}</h1>
             <p class="quiet summary">
                 {count(all, "machine")}{away > 0 && `, ${number(away)} away`}{unheard > 0 && `, ${number(unheard)} never heard`}
                 {node.drained && ", this one drained"};{" "}

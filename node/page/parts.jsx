@@ -22,6 +22,13 @@ export function Relative({ atMs, isAhead }) {
 // A sentence of the node, which has commands in `backticks`.
 export const Sentence = ({ text }) => text.split("`").map((piece, i) => (i % 2 ? <code>{piece}</code> : piece));
 
+// A sentence in which the first occurrence of `word`, if it has one, is a link.
+export function Linked({ text, word, link }) {
+    const pieces = text.split(/([ :;,`])/), at = word && link ? pieces.indexOf(word) : -1;
+    if (at < 0) return <Sentence text={text} />;
+    return <><Sentence text={pieces.slice(0, at).join("")} /><a href={link}>{word}</a><Sentence text={pieces.slice(at + 1).join("")} /></>;
+}
+
 // Text whose indentation means something: a line that is too long goes on below its own beginning.
 export const Lines = ({ text, toneOf: toneOfLine, ...rest }) => (
     <pre {...rest}>

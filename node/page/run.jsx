@@ -4,14 +4,11 @@ import { useRef, useState } from "preact/hooks";
 import { ask, partsOf, runsWithTasks } from "./api.js";
 import { useLoad, useNow } from "./live.js";
 import { Log } from "./log.jsx";
-import { Caveat, Facts, JobLink, NodeLink, Section, Sentence, State, Table } from "./parts.jsx";
+import { Caveat, Facts, JobLink, Linked, NodeLink, Section, Sentence, State, Table } from "./parts.jsx";
 import { askRetries } from "./retries.js";
 import { linkTo, linkToRun } from "./route.js";
 import { count, duration, outcomeOf, shortJob, size, time } from "./words.js";
 
-// What `katydid why` leaves out too. Where a due time came to no end of its own, who started and who took over is the answer.
-const BOOKKEEPING = /^(copies |claimed attempt 1 |claimed it,|the queue goes by |is reached at |took the job |started, generation )/;
-const isAside = ({ what }, { outcome }) => (["missed", "lost"].includes(outcome) ? what.startsWith("copies ") : BOOKKEEPING.test(what));
 const INSTANTS = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g;
 const localised = (text, now) => text.replace(INSTANTS, (instant) => time(Date.parse(instant), now));
 
@@ -65,22 +62,22 @@ const Runs = ({ title, aside, rows, shown, now }) => rows.length > 0 && (
     </Section>
 );
 
-// Each attempt has a log, and this is the way to it.
-function Line({ what, why, now }) {
-    const [, run, rest] = /^started run ([0-9a-f]{8})(.*)/.exec(what) ?? [];
-    return run ? <>started <a href={linkToRun({ ...why, run })}>run {run}</a>{rest}</> : <Sentence text={localised(what, now)} />;
+// The entry for the start of an attempt links to that attempt's log.
+function Line({ line, why, now }) {
+    const run = line.what_code === "log_run_started" && line.what_clauses[0].run;
+    return <Linked text={localised(line.what ?? "", now)} word={run} link={run && linkToRun({ ...why, run })} />;
 }
 
 function Story({ lines, why, now }) {
-    const [isWhole, setWhole] = useState(false), plain = lines.filter((line) => !isAside(line, why));
+    const [isWhole, setWhole] = useState(false), plain = lines.filter((line) => !line.is_internal);
     const shown = isWhole || !plain.length ? lines : plain;
-    const toggle = <button class="link" onClick={() => setWhole(!isWhole)}>{isWhole ? "without" : "with"} the bookkeeping</button>;
+    const toggle = <button class="link" onClick={() => setWhole(!isWhole)}>{isWhole ? "hide" : "show"} internal events</button>;
     return lines.length > 0 && (
-        <Section title="Story" class="story" aside={plain.length > 0 && plain.length < lines.length && toggle}>
+        <Section title="Event log" class="story" aside={plain.length > 0 && plain.length < lines.length && toggle}>
             <Table rows={shown} columns={[
                 ["When", (line) => time(line.at_ms, now)],
                 ["Node", (line) => <NodeLink name={line.node} />],
-                ["What", (line) => <span class={isAside(line, why) ? "quiet" : ""}><Line what={line.what} why={why} now={now} /></span>],
+                ["Event", (line) => <span class={line.is_internal ? "quiet" : ""}><Line line={line} why={why} now={now} /></span>],
             ]} />
         </Section>
     );

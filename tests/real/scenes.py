@@ -72,7 +72,7 @@ class Home:
         with open(self.fleet.path("offline"), "w", encoding="utf-8"):
             nas.run("run", "upload", "--wait", status=fleet.FAILED)
         nas.run("notify", "add", "phone", f"http://{nas.address}:9/home", "--node", "nas", status=fleet.FAILED)
-        fleet.wait_until(lambda: "lives twice" in str(nas.status()["problems"]), 60, "the clone is noticed")
+        fleet.wait_until(lambda: any(found["matter"] == "clone" for found in nas.status()["findings"]), 60, "the clone is noticed")
 
     def dues(self, node):
         rows = (node.ask("runs", "check-door", status=None) or {}).get("items", [])

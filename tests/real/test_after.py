@@ -39,7 +39,7 @@ class OneNode(story.Story):
         self.assertIn("outcome=failed", self.node.run("logs", "bad").stdout)
         self.assertEqual(self.node.ended("good"), [])
         at = self.node.status()["time"]
-        self.assertIn("upstream a: failed", self.node.run("why", "good", at, status=None).stdout)
+        self.assertIn("the outcome of upstream job a was failed", self.node.run("why", "good", at, status=None).stdout)
 
     def test_failures_of_one_instant_are_told_one_after_another(self):
         self.node.add("alert", "--after", "*", "--outcome", "not-ok", "--shell", "sleep 2; echo $KATYDID_UPSTREAM_JOB")

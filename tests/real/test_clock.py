@@ -103,7 +103,7 @@ class FalseTimes(story.Story):
             return one.run("status", status=None).stdout  # its network process begins anew meanwhile
 
         fleet.wait_until(lambda: "job tick: denied: term of its signer is dated far ahead" in problems(), 90, "it is noticed")
-        self.assertIn("the term of operator sam was granted under a clock far ahead", problems())
+        self.assertIn("operator sam is not valid: it was granted while a clock was far ahead", problems())
         self.assertIn("postdated", one.run("key", "list").stdout)
         self.assertIn("far ahead", one.run("--operator", key, "rm", "tick", status=fleet.FAILED).stderr)
         self.assertIn("void", one.run("invite", "--list").stdout)

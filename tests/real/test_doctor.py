@@ -93,9 +93,9 @@ class Jobs(Case):
         self.fleet.first_node()
         one.add("fine", "--every", "30d", "--", "echo", "fine")
         one.run("run", "fine", "--wait")
-        self.assertRegex(self.read(one), r"(?s)^one, since .*: nothing needs you\n.*well: the agent; .*1 of 1 job;.*not looked at: ")
+        self.assertRegex(self.read(one), r"(?s)^one, since .*: nothing needs attention\n.*ok: the agent; .*1 of 1 job;.*not checked: ")
         self.assertIn("1 run ok and on time", self.doctor(one, "fine", "--since", "1h")["well"])
-        self.assertRegex(self.read(one, "fine", "--since", "now"), r"not due in that time \(when: every 30d\); it last was .*; it next is ")
+        self.assertRegex(self.read(one, "fine", "--since", "now"), r"not due in that period \(schedule: every 30d\); last due .*; next due ")
         self.assertIn("fine", one.run("doctor", "fime", status=fleet.NOT_FOUND).stderr)
         one.run("doctor", "--since", "in 1h", status=fleet.USAGE)
 
@@ -108,15 +108,15 @@ class Jobs(Case):
         for _ in range(2):
             one.run("run", "a", "--wait", status=fleet.FAILED)
         a, b, _ = self.wait_for(one, r"^a failed 2 times in a row .* on one: exit 127.*not found.*began with version 2",
-                                r"^b did not fire: it runs after a ends ok, and that ended as failed",
-                                r"^c did not fire: it runs after b")
+                                r"^b did not run: it depends on a, which failed at",
+                                r"^c did not run: it depends on b")
         self.assertEqual((a["kind"], a["needs_person"], a["last_line"]), ("failed", True, "no \x1b[2Jtape"))
         self.assertNotIn("also-timed", self.read(one))
         self.assertRegex(b["command"], r"^katydid doctor a ")
         self.assertIn("    > no \\x1b[2Jtape\n", self.read(one, "a"))
         one.run("set", "a", "--shell", "true")
         one.run("run", "a", "--wait")
-        self.assertFalse(self.wait_for(one, r"^a failed 2 times, .*well again")["needs_person"])
+        self.assertFalse(self.wait_for(one, r"^a failed 2 times, .*has since recovered")["needs_person"])
 
     def test_each_reason_not_to_fire_is_named(self):
         one = self.fleet.first_node()
@@ -130,10 +130,10 @@ class Jobs(Case):
 """)
         one.run("pause", "resting", "--note", "new disk")
         one.run("run", "loud", "--wait")
-        found = self.wait_for(one, r"^resting does not fire: it is paused by \S+ since .*: new disk$",
-                              r"^nowhere does not fire: .*role=none", r"^busy did not fire .*: busy: its run of .* has been going on for",
-                              r"^dark does not fire: blackout until", r"^gives-up does not fire: paused itself .* in a row$",
-                              r"^the log of loud .* lacks its middle: the run wrote 106.* keeps 16")
+        found = self.wait_for(one, r"^resting will not run: it is paused by \S+ since .*: new disk$",
+                              r"^nowhere will not run: .*role=none", r"^busy did not run .*: the previous run \(due .*\) has been running for",
+                              r"^dark will not run: blackout until", r"^gives-up will not run: paused itself .* in a row$",
+                              r"^the log of loud .* was truncated in the middle: the run wrote 106.* limit is 16")
         self.assertEqual([finding["needs_person"] for finding in found], [False, True, False, False, True, False])
         self.assertFalse(one.ask("show", "resting")["paused"])  # the command has worked
         self.wait_for(one, r"^the log of loud .* has \S+ KiB of 106.*: the output limit was lower then", job=["loud"])
@@ -155,13 +155,13 @@ class Jobs(Case):
         for job in ("hung", "halves"):
             one.run("run", job)
         one.run("run", "hopeless", "--wait", status=fleet.FAILED)
-        found = self.wait_for(one, r"^second does not fire: it runs after first, and that is paused",
-                              r"^orphan does not fire: it runs after frist, and there is no such job",
+        found = self.wait_for(one, r"^second will not run: it depends on first, which is paused",
+                              r"^orphan will not run: it depends on frist, which does not exist",
                               r"^hasty was cancelled .*--busy replace", r"^halves failed .* in shard 2/2 on one: exit 1",
                               r"^hopeless failed")
         self.assertEqual([finding["needs_person"] for finding in found], [False, True, False, True, True])
         self.assertNotIn("hopeless was", self.read(one))  # late
-        self.wait_for(one, r"^the log of hung .* has no end yet: the run has been going on for", job=["hung"])
+        self.wait_for(one, r"^the log of hung .* is not complete yet: the job has been running for", job=["hung"])
 
     def test_each_wait_is_named(self):
         one, gate = self.fleet.node("one"), self.fleet.path("gate")
@@ -180,10 +180,10 @@ class Jobs(Case):
         fleet.wait_until(lambda: one.status()["running"] == 2, 30, "they run")
         for job in ("second", "member", "picky"):
             one.run("run", job)
-        self.wait_for(one, r"^second is late on one, which has no room: .*behind hog", r"^member is late on one: .*group disk",
+        self.wait_for(one, r"^second is late on one, which is at capacity: .*behind hog", r"^member is late on one: .*group disk",
                       r"^picky is \S+ late .*: it waited for a condition: .*exits with 1")
         open(gate, "w", encoding="utf-8").close()
-        self.wait_for(one, r"^second was \S+ late .*: one had no room; it waited \S+ behind hog",
+        self.wait_for(one, r"^second was \S+ late .*: one was at capacity; it waited \S+ behind hog",
                       r"^member was \S+ late .*: it waited \S+ for group disk, behind holder",
                       r"^picky was \S+ late .*: it waited for a condition")
 
@@ -191,8 +191,8 @@ class Jobs(Case):
         one, count = self.fleet.first_node(), fleet.count(30, 10000)
         self.apply(one, "".join(f"  j{i}: {{every: 30d, node: gone, shell: 'true'}}\n" for i in range(count)) +
                    "".join(f"  k{i}: {{every: 30d, node: gone{i}, shell: 'true'}}\n" for i in range(12)))
-        self.wait_for(one, rf"^j0 and {count - 1} more jobs do not fire: .*gone is no member",
-                      r"^and 3 more jobs failed or cannot fire", seconds=120)
+        self.wait_for(one, rf"^j0 and {count - 1} more jobs will not run: .*gone is no member",
+                      r"^and 3 more jobs failed or cannot run", seconds=120)
         begun = time.monotonic()
         self.assertIn("the causes for 3 jobs", self.doctor(one)["not_looked_at"])
         self.report(f"doctor with {count} jobs", time.monotonic() - begun, "s")
@@ -207,9 +207,9 @@ class Jobs(Case):
         one.stop()
         fleet.wait_until(lambda: time.time() > back, 30, "they were due")
         one.start()
-        self.wait_for(one, r"^caught was \S+ late .*: the agent of one did not run, and caught up",
-                      r"^missed did not fire .*: every node that may run it was off")
-        self.wait_for(one, r"^shaky starts .* after it is due, as its jitter asks", job=["shaky"])
+        self.wait_for(one, r"^caught was \S+ late .*: the agent of one was not running, and caught up",
+                      r"^missed did not run .*: all eligible nodes were offline")
+        self.wait_for(one, r"^shaky starts .* after its due time because of its jitter", job=["shaky"])
 
     @slow
     def test_what_a_policy_denies_and_a_limit_ends(self):
@@ -220,7 +220,58 @@ class Jobs(Case):
         one.start("--policy", policy)
         one.add("banned", "--every", "1s", "--shell", "true")
         one.add("long", "--every", "2s", "--time-limit", "1s", "--", "sleep", "60")
-        self.wait_for(one, r"^banned did not fire .*on one, policy: denied", r"^long failed .*ended by its time limit")
+        self.wait_for(one, r"^banned did not run .*on one, policy: denied", r"^long failed .*hit its time limit")
+
+
+class Wording(Case):
+    """Findings follow from reason codes, never from how a reason or a name is spelled."""
+
+    def findings(self, names):
+        """Provokes the same problems under these names of a node and of three jobs. Returns, by the index of each
+        job, the findings of `doctor`, and the codes of the findings of `status`."""
+        node_name, hog, held, slow = names
+        node = self.fleet.node(node_name)
+        node.init()
+        node.start("--resource", "gpu=1")
+        gate, jobs = self.fleet.path(f"gate-{node_name}"), [hog, held, slow, "queued", "nowhere", "gives-up", "broken"]
+        wait = f"until test -e {gate}; do sleep 0.1; done"
+        self.apply(node, f"""
+  {hog}: {{every: 30d, demand: {{gpu: 1}}, shell: '{wait}'}}
+  queued: {{every: 30d, demand: {{gpu: 1}}, shell: 'true'}}
+  {held}: {{every: 30d, when: {{command: 'test -e {gate} # {held}'}}, wait_limit: 10m, shell: 'true'}}
+  {slow}: {{every: 1s, shell: 'sleep 600'}}
+  nowhere: {{every: 30d, node: {node_name}-2, shell: 'true'}}
+  gives-up: {{every: 1s, pause_after: 1, shell: 'false'}}
+  broken: {{every: 30d, shell: 'false'}}
+""")
+        for job in (hog, "broken", "queued", held):
+            node.run("run", job)
+
+        def report():
+            return {(jobs.index(found["job"]), found["kind"], found["needs_person"], found["command"].split()[1])
+                    for found in self.doctor(node)["findings"] if found["job"]}
+        fleet.wait_until(lambda: {job for job, *_ in report()} >= {1, 2, 3, 4, 5, 6}, 30, "each job has a finding")
+        open(gate, "w", encoding="utf-8").close()
+        fleet.wait_until(lambda: node.ended("queued", "ok") and node.ended(held, "ok"), 30, "the late jobs have run")
+        codes = sorted(found["text_code"] for found in node.status()["findings"] if found["matter"] == "job")
+        return report(), codes
+
+    def check(self, names):
+        self.assertEqual(self.findings(names), (
+            {(1, "late", False, "why"), (2, "not_fired", False, "logs"), (3, "late", False, "timeline"),
+             (4, "not_fired", True, "edit"), (5, "failed", True, "why"), (5, "not_fired", True, "resume"),
+             (6, "failed", True, "why")}, ["finding_job_failed", "finding_job_problem", "finding_job_problem"]))
+
+    def test_findings_with_neutral_names(self):
+        self.check(["one", "refill", "picky", "sleeper"])
+
+    def test_names_that_occur_in_reasons_change_no_finding(self):
+        self.check(["clock", "backfill", "paused", "busy"])
+
+    def test_scrambled_wording_changes_no_finding(self):
+        self.fleet.environment["KATYDID_SCRAMBLE"] = "1"
+        self.check(["one", "refill", "picky", "sleeper"])
+        self.assertNotIn("broken: failed", " ".join(self.fleet.nodes["one"].status()["problems"]))
 
 
 class Machine(Case):
@@ -232,8 +283,8 @@ class Machine(Case):
         one.stop()
         with socket.socket(type=socket.SOCK_DGRAM) as other:
             other.bind((one.address, network.PORT))
-            absent, _ = self.wait_for(one, r"^the agent does not run", r"^another program has port 5289")
-        self.assertRegex(self.read(one), r"well: disk .*\nnot looked at: jobs and the other nodes")
+            absent, _ = self.wait_for(one, r"^the agent is not running", r"^another program is using port 5289")
+        self.assertRegex(self.read(one), r"ok: local disk .*\nnot checked: jobs and other nodes")
         self.assertEqual(absent["command"], f"katydid agent --dir {one.directory}")
         os.symlink(one.directory, self.fleet.path("$odd"))
         one.directory = self.fleet.path("$odd")
@@ -244,10 +295,10 @@ class Machine(Case):
         self.assertEqual(self.wait_for(one, r"^the clock of two is 20\S* behind this one")["on"], "two")
         self.assertIn("UDP and TCP from here to 1 node", self.doctor(one)["well"])
         one.add("blind", "--file", "/no/such/file", "--node", "two", "--", "true")
-        self.wait_for(one, r"^blind does not fire: another node says: waits for /no/such/file[^`]*$", job=["blind"])
+        self.wait_for(one, r"^blind will not run: another node reports: waits for /no/such/file[^`]*$", job=["blind"])
         self.assertNotIn("not due", self.read(one, "blind"))
         two.run("drain")
-        self.assertEqual(self.wait_for(one, r"^two takes no work: it was drained")["on"], "two")
+        self.assertEqual(self.wait_for(one, r"^two accepts no work: it is drained")["on"], "two")
 
     def on_small_disk(self, size):
         one = self.fleet.node("one")
@@ -275,7 +326,7 @@ class Machine(Case):
         one.start()
         one.add("big", "--every", "30d", "--output-limit", "8M", "--", "head", "-c", "5000000", "/dev/urandom")
         one.run("run", "big", "--wait")
-        self.wait_for(one, r"^the log of big .* room", job=["big"], seconds=150)
+        self.wait_for(one, r"^the log of big .* free space", job=["big"], seconds=150)
 
     def behind_mounts(self, node, line):
         """From now on the node's programs see what this line has mounted."""
@@ -294,7 +345,7 @@ class Machine(Case):
         self.wait_for(one, r"^no service starts this agent at boot")
         with open(self.fleet.path("etc/system/katydid.service"), "w", encoding="utf-8") as file:
             file.write(one.run("service", "show", "systemd").stdout)
-        found = self.wait_for(one, r"^the agent does not run.*journalctl", r"its service is disabled")
+        found = self.wait_for(one, r"^the agent is not running.*journalctl", r"its service is disabled")
         self.assertEqual([finding["command"].split()[1] for finding in found], ["start", "enable"])
         os.symlink("../katydid.service", self.fleet.path("etc/system/multi-user.target.wants/katydid.service"))
         self.assertIn("starts at boot", self.doctor(one)["well"])
@@ -305,7 +356,7 @@ class Machine(Case):
         one.stop()
         self.behind_mounts(one, "mount -t tmpfs tmpfs /usr/share/zoneinfo")
         one.start()
-        for finding in self.wait_for(one, r"^one lacks time zones", r"^tokyo does not fire: .*Asia/Tokyo"):
+        for finding in self.wait_for(one, r"^one is missing time zone data", r"^tokyo will not run: .*Asia/Tokyo"):
             self.assertIn("tzdata", finding["command"])
 
     @slow
@@ -315,7 +366,7 @@ class Machine(Case):
         seize, interrupt, pid, libc = 0x4206, 0x4207, one.network_process(), ctypes.CDLL(None)
         if libc.ptrace(seize, pid, None, None) or libc.ptrace(interrupt, pid, None, None):
             self.skipTest("it cannot be traced")
-        self.wait_for(one, r"^the agent runs but has not answered for 10")
+        self.wait_for(one, r"^the agent is running but has not responded for 10")
         os.kill(pid, signal.SIGKILL)
         os.waitpid(pid, 0)
 
@@ -343,7 +394,7 @@ class Nodes(Case):
         one, _ = self.two_nodes()
         one.add("picky", "--every", "2s", "--spread", "all", "--shell", 'test "$KATYDID_NODE" = one')
         one.add("broken", "--every", "2s", "--spread", "all", "--", "false")
-        self.wait_for(one, r"^picky failed \d+ times in a row .* only on two \(ok on one\)", r"^broken failed .* wherever it ran")
+        self.wait_for(one, r"^picky failed \d+ times in a row .* only on two \(ok on one\)", r"^broken failed .* on every node it ran on")
 
     def test_a_node_that_dies_takes_logs_along_and_makes_others_late(self):
         one, two = self.two_nodes()
@@ -355,22 +406,22 @@ class Nodes(Case):
         fleet.wait_until(lambda: "begun" in one.run("logs", "cut", status=None).stdout, 30, "it runs")
         two.freeze()
         one.add("heir", "--at", "in 300ms", "--expires", "1h", "--prefer", "two", "--", "true")
-        self.wait_for(one, r"^two has been away .* takes TCP: its agent hangs", seconds=90)
+        self.wait_for(one, r"^two has been offline .* accepts TCP connections: its agent is hung", seconds=90)
         for pid in (two.runner, *processes.descendants_of(two.runner)):
             processes.send(pid, signal.SIGKILL)
-        self.wait_for(one, r"^two has been away .*: the machine is on, but no agent listens", r"^pinned does not fire: .*two is away",
-                      r"^cut failed .*lost", r"^the log of cut .* may lack its end: two went down",
+        self.wait_for(one, r"^two has been offline .*: the machine is up, but no agent is listening", r"^pinned will not run: .*two is away",
+                      r"^cut failed .*lost", r"^the log of cut .* may be incomplete: two went down",
                       r"^heir was \S+ late .* one had to take over")
-        self.assertIn("runs and logs on two, which could not be asked", self.doctor(one)["not_looked_at"])
+        self.assertIn("runs and logs on two (unreachable)", self.doctor(one)["not_looked_at"])
         one.run("run", "alone", "--wait")
-        self.wait_for(one, r"^only one node that answers has the run of alone", job=["alone"])
+        self.wait_for(one, r"^only one reachable node stores the run of alone", job=["alone"])
 
     def test_of_many_nodes_that_are_not_there_three_are_named(self):
         one = self.fleet.first_node()
         token = one.run("invite", "--uses", "300").stdout
         for number in range(300):
             self.fleet.node(f"n{number}").run("join", "-", "--name", f"n{number}", stdin=token)
-        self.wait_for(one, r"^n\d+ has not been heard yet", r"^and 297 more nodes have not been heard")
+        self.wait_for(one, r"^n\d+ has not been seen yet", r"^and 297 more nodes have not been seen yet")
 
     def test_a_clock_that_is_not_trusted_holds_its_jobs(self):
         one, _ = self.two_nodes()
@@ -378,8 +429,8 @@ class Nodes(Case):
         three.environment["KATYDID_CLOCK_OFFSET_MS"] = str(30 * 60 * 1000)
         three.start()
         one.add("nightly", "--daily", "02:30", "--node", "three", "--", "true")
-        self.wait_for(one, r"^the clock of three is 30m\S* ahead of the others, so it starts nothing",
-                      r"^nightly does not fire: .*three has a clock that is not trusted", seconds=90)
+        self.wait_for(one, r"^the clock of three is 30m\S* ahead of the others, so it starts no scheduled runs",
+                      r"^nightly will not run: .*three has a clock that is not trusted", seconds=90)
 
 
 @slow
@@ -389,14 +440,14 @@ class Ports(Case):
     def test_a_firewall_that_drops_udp(self):
         one, two = self.two_nodes()
         self.fleet.network.block_datagrams(one.index, two.index)
-        self.wait_for(one, r"^two answers by TCP but not by UDP: .*192\.0\.2\.2:5289", seconds=90)
+        self.wait_for(one, r"^two is reachable over TCP but not UDP: .*192\.0\.2\.2:5289", seconds=90)
 
     def test_a_firewall_that_drops_tcp_and_then_all(self):
         one, two = self.two_nodes()
         self.fleet.network.block_streams(one.index, two.index)
-        self.wait_for(one, r"^two counts as alive but takes no TCP \(no answer\)")
+        self.wait_for(one, r"^two is alive but not reachable over TCP \(no answer\)")
         self.fleet.network.unplug(two.index)
-        found = self.wait_for(one, r"^two has been away .* silent by UDP and TCP", seconds=90)
+        found = self.wait_for(one, r"^two has been offline .* answers neither UDP nor TCP", seconds=90)
         self.assertEqual(found["command"], "ping -c 3 192.0.2.2")
 
     def test_a_cable_that_is_pulled_and_put_back(self):
@@ -406,12 +457,12 @@ class Ports(Case):
         one.add("there", "--every", "1s", "--node", "three", "--", "true")
         fleet.wait_until(lambda: one.ended("there", "ok") and three.ended("tick", "ok"), 60, "they run")
         self.fleet.network.unplug(three.index)
-        self.wait_for(one, r"^there may not have started at .*: it was given to three, which has been away since", seconds=90)
-        self.assertEqual(self.wait_for(three, r"^no other node answers this one", seconds=150)["command"], "ip address")
+        self.wait_for(one, r"^there may not have started at .*: it was assigned to three, which has been offline since", seconds=90)
+        self.assertEqual(self.wait_for(three, r"^no other node is reachable", seconds=150)["command"], "ip address")
         for node in (one, three):
             node.run("set", "tick", "--note", node.name)
         self.fleet.network.plug(three.index)
-        self.wait_for(one, r"^tick ran more than once for \d+ due times", r"^tick was changed in two places", seconds=90)
+        self.wait_for(one, r"^tick ran more than once for \d+ due times", r"^tick was changed on two nodes", seconds=90)
 
 
 if __name__ == "__main__":

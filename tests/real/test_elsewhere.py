@@ -23,7 +23,7 @@ class Elsewhere(trio.Story):
             end = self.nodes[0].ask("run", "where", "--on", node.name, "--wait")
             self.assertEqual(owner.run("logs", end["run"]).stdout, f"{node.name}\n")
         self.assertEqual(len(owner.runs("where")), 3)
-        self.assertIn(f"ok, on {node.name} for its owner {owner.name}", owner.run("why", "where").stdout)
+        self.assertIn(f"ok, on {node.name}, dispatched by {owner.name}", owner.run("why", "where").stdout)
 
     def check_retried(self):
         mark = self.mark("tries")
@@ -43,7 +43,7 @@ class Elsewhere(trio.Story):
         self.assertNotEqual(end["node"], owner.name)
         self.assertEqual([(row["owner"], row["node"]) for row in owner.runs("where")[:1]], [(owner.name, end["node"])])
         self.assertEqual((len(owner.runs("where")), owner.runs("where", "--duplicates")), (4, []))
-        self.assertIn(f"handed attempt 1 to {end['node']}", owner.run("why", "where").stdout)
+        self.assertIn(f"dispatched attempt 1 to {end['node']}", owner.run("why", "where").stdout)
 
 
 if __name__ == "__main__":

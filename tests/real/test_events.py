@@ -35,7 +35,7 @@ class Events(trio.Story):
         row = fleet.wait_until(lambda: other.ended("deploy", "ok"), 30, "all know")[0]
         self.assertEqual(row["node"], owner.name)
         self.assertIn("event main/deploy from", row["reason"])
-        self.assertIn("made due by event main/deploy from", owner.run("why", "deploy", status=None).stdout)
+        self.assertIn("triggered by event main/deploy from", owner.run("why", "deploy", status=None).stdout)
         self.assertEqual(len(other.ended("deploy")), 1)
 
     def test_whose_events_count(self):

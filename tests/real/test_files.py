@@ -79,7 +79,7 @@ class Files(story.Story):
         said = self.outputs("ingest", 1)[0]
         paths = [f"{self.folder}/a.csv", f"{self.folder}/b.csv", f"{self.folder}/two\\nlines\\\\n", f"{self.folder}/\N{REPLACEMENT CHARACTER}"]
         self.assertEqual(said.split("\n"), ["file create", "create", "create", "create " + paths[0], *paths[1:]])
-        self.assertRegex(self.one.run("why", "ingest").stdout, "file was seen to change: create a.csv and 3 more")
+        self.assertRegex(self.one.run("why", "ingest").stdout, "file changed: create a.csv and 3 more")
         self.one.run("add", "count", "--file", self.folder, "--spread", "all", "--user", "root", "--quiet-for", "2s",
                      "--shell", 'echo "$KATYDID_FILE" | wc -l; echo $KATYDID_FILE_MORE')
         fleet.wait_until(lambda: len(self.watchers()) == 2, 20, "the second is watched")
@@ -115,7 +115,7 @@ class Files(story.Story):
         shutil.rmtree(missing)
         self.wait_problem("ingest", said)
         story = [line["what"] for line in self.one.ask("why", "ingest")["story"]]
-        self.assertIn("what it watches can be looked at again", story)
+        self.assertIn("the watched path is accessible again", story)
         os.mkdir(missing, 0o700)
         self.wait_problem("ingest", "none")
         self.one.run("add", "secret", "--file", missing, "--spread", "all", "--user", "nobody", "--shell", SAYS)

@@ -54,7 +54,7 @@ class Guests(story.Story):
             self.assertIn("in the name of this machine", self.colleague(*command, status=fleet.FAILED))
         for command in ("leave", "restart"):
             self.assertIn("run it as", self.colleague(command, status=fleet.FAILED))
-        self.assertIn("all is well", one.run("status").stdout)
+        self.assertIn("no problems", one.run("status").stdout)
 
         listen = "--listen", f"{one.listen}:{network.PORT}"
         one.run("restart", "--", *listen)

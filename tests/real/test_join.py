@@ -86,9 +86,9 @@ class Members(Joining):
             node.start()
         self.wait_members([one, two], 4)
         for node in (one, two):
-            self.assertTrue([problem for problem in node.status()["problems"] if "two nodes are called x" in problem])
+            self.assertTrue([problem for problem in node.status()["problems"] if "two nodes are named x" in problem])
         doubles[1].run("leave")
-        fleet.wait_until(lambda: not [problem for problem in one.status()["problems"] if "called x" in problem], 30,
+        fleet.wait_until(lambda: not [problem for problem in one.status()["problems"] if "named x" in problem], 30,
                          "one is enough")
 
     def test_three_machines_see_each_other(self):

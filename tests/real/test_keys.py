@@ -156,7 +156,7 @@ class Procedures(story.Story):
 
     def test_an_ended_key_is_named_until_it_is_closed(self):
         def named():
-            return [line for line in self.one.status()["problems"] if "operator carl has ended" in line]
+            return [line for line in self.one.status()["problems"] if "operator carl has expired" in line]
         self.one.operator("carl", "--expires", "never")
         self.one.run("key", "grant", "carl", "--expires", "in 2s")
         fleet.wait_until(named, 30, "the term is over")

@@ -43,11 +43,11 @@ class Machines(story.Story):
         self.wait_lines(mark, 3)
         clone.start()
         # Which of two that started within seconds goes on is theirs to settle.
-        copy = fleet.wait_until(lambda: next((node for node in (two, clone) if "this is a copy of node two" in
+        copy = fleet.wait_until(lambda: next((node for node in (two, clone) if "this is a clone of node two" in
                                               self.problems(node)), None), 30, "one of the two is told")
         other = two if copy is clone else clone
         for node in (one, other):
-            fleet.wait_until(lambda node=node: f"the copy at {copy.address}" in self.problems(node), 30,
+            fleet.wait_until(lambda node=node: f"the clone at {copy.address}" in self.problems(node), 30,
                              f"{node.name} tells where the copy is")
         self.assertFalse(copy.status()["takes_work"])
         self.wait_lines(mark, 3)
@@ -70,7 +70,7 @@ class Machines(story.Story):
         self.copy(two, clone.directory)
         two.start()
         clone.start()
-        copy = fleet.wait_until(lambda: next((node for node in (two, clone) if "this is a copy" in self.problems(node)), None),
+        copy = fleet.wait_until(lambda: next((node for node in (two, clone) if "this is a clone" in self.problems(node)), None),
                                 60, "one of the two is told")
         invite, join = test_keys.procedures()["A disk was copied"]
         self.assertEqual((invite, join), ("katydid invite > token", "katydid join token --anew"))

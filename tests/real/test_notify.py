@@ -212,7 +212,7 @@ class Channels(story.Story):
                            (f"smtp://{login}@127.0.0.1:{starttls.port}/me@example.org", starttls)):
             self.assertIn("certificate", self.send(to, CURL_CA_BUNDLE="/dev/null").stderr)
             self.assertEqual(server.got, [])
-            self.assertIn("sent (", self.send(to, CURL_CA_BUNDLE=certificate).stdout)
+            self.assertIn("sent\t", self.send(to, CURL_CA_BUNDLE=certificate).stdout)
             self.assertEqual(len(server.got), 1)
         self.assertEqual(smtps.logins + starttls.logins, [(b"me@example.org", b"s#e?s@m:e/")] * 2)
         self.node.run("notify", "add", "mail", to, "--no-test")
@@ -233,7 +233,7 @@ class Channels(story.Story):
         away = self.node.ask("members")["items"][0]["id"] + b"N\1".hex() + "00" * 14
         self.node.directory = liar
         answer = self.send(self.web.url, KATYDID_NEWS=away)
-        self.assertEqual(answer.stdout, "sent (HTTP 200): ? is away\n", answer.stderr)
+        self.assertEqual(answer.stdout, "sent\tHTTP 200\t? is away\n", answer.stderr)
 
     def test_what_is_no_destination_is_refused_in_one_line(self):
         for to, hint in (("me@example.org", "mailto:"), ("mailto:-oQ@x", "one mail address"), ("exec:hook", "begins with /"),

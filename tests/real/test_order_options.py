@@ -31,8 +31,8 @@ class OrderOptions(story.Story):
         fleet.wait_until(lambda: one.ended("shell", "ok"), 20, "the second attempt ends well")
         self.assertEqual(self.written(), ["2|a $b|s3=cret|yes"] * 2)
         why = one.run("why", "shell").stdout
-        self.assertRegex(why, r"ordered by \S+; variables: MODE; arguments: 'a \$b' --wait\n")
-        self.assertEqual(why.count("ordered by"), 1)
+        self.assertRegex(why, r"manual run requested by \S+; variables: MODE; arguments: 'a \$b' --wait\n")
+        self.assertEqual(why.count("manual run requested by"), 1)
         self.assertNotIn("cret", why)
         one.run("run", "shell")
         self.assertEqual(fleet.wait_until(lambda: self.written()[2:], 20, "it runs as defined")[0], "0||usual|yes")

@@ -84,7 +84,7 @@ class OneFleet(Page):
         self.assert_no_faults("401")
         tab.page("fill", "[name=token]", http.token)
         tab.call("key", "Enter")
-        tab.wait("main", "All is well 1 machine; 0 jobs .*There are no jobs yet")
+        tab.wait("main", "No problems 1 machine; 0 jobs .*There are no jobs yet")
         tab.go("#/settle")
         tab.wait("[aria-label='Notices not sent']", "There is no channel")
         tab.page("goto", http.link)
@@ -94,7 +94,7 @@ class OneFleet(Page):
 
     def check_now(self):
         tab = self.tab
-        tab.wait("main", "All is well 3 machines; 8 jobs, 1 paused")
+        tab.wait("main", "No problems 3 machines; 8 jobs, 1 paused")
         tab.wait(".chips", "^. ?nas . ?pi . ?shed$")
         tab.wait("[aria-label=Running] tr", "backup nas . ?running")
         tab.wait("[aria-label='The next hour'] header", "4 jobs")
@@ -194,9 +194,9 @@ class OneFleet(Page):
 
     def check_trouble(self):
         tab = self.tab
-        tab.wait("h1", "This needs you")
-        for line in ("node shed has not answered", "job upload: failed; katydid why upload .* on nas: exit 12",
-                     "channel phone cannot send", "node pi lives twice"):
+        tab.wait("h1", "Needs attention")
+        for line in ("node shed has been offline", "job upload: failed; katydid why upload .* on nas: exit 12",
+                     "channel phone cannot send", "node pi was cloned"):
             tab.wait(".findings li", line)
         tab.wait(".note.warn", "1 job was changed in two places")
         tab.wait("[aria-label=Lately]", "In part: no answer from shed")
@@ -328,7 +328,7 @@ class Measured(Page):
             self.report(f"first view of {view}, over the wire", max(sizes), "kB", "<= 300")
             self.assertLessEqual(max(sizes), 300)
         self.tab.open(self.http)
-        self.tab.wait(".findings li", r"\A20 nodes have not answered.*\n(job read-the-meter-of-line-\d: failed.*\n){5}and 2 more jobs\Z")
+        self.tab.wait(".findings li", r"\A20 nodes are offline.*\n(job read-the-meter-of-line-\d: failed.*\n){5}and 2 more jobs\Z")
         self.assert_fits_a_phone()
         delays = [self.event_ms(number) for number in range(11)]
         self.report("from the end of a run to its picture, median of 11", statistics.median(delays), "ms", "<= 100")

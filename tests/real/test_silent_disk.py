@@ -40,7 +40,7 @@ class SilentDisk(trio.Story):
         self.addCleanup(self.thaw)
         run("fsfreeze", "--freeze", self.folder)
         fleet.wait_until(lambda: mark.starts()[-1][2] != "bert", 180, "another machine runs it")
-        fleet.wait_until(lambda: "node bert has not answered" in "".join(anna.status()["problems"]), 60, "anna says so")
+        fleet.wait_until(lambda: "node bert has been offline" in "".join(anna.status()["problems"]), 60, "anna says so")
         self.thaw()
         fleet.wait_until(lambda: all(trio.alive_count(node) == 3 for node in (anna, bert, cleo)), 120, "bert is back")
         fleet.wait_until(lambda: not bert.status()["problems"], 120, "all is well there")

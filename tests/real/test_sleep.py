@@ -47,7 +47,7 @@ class Sleep(trio.Story):
         self.assertFalse([due for due in started if due < woke_ms], "it started what it had claimed before it slept")
         lines = owner.ask("why", "tick", history.text_of(started[0]))["story"]
         took = [line["at"] for line in lines
-                if line["node"] == owner.name and line["what"].startswith("took ") and history.ms_of(line["at"]) > woke_ms]
+                if line["node"] == owner.name and line["what_code"].startswith(("log_took_over", "log_reacquired")) and history.ms_of(line["at"]) > woke_ms]
         self.assertTrue(took, f"{owner.name} tells that it took the job: {lines}")
         self.assertGreaterEqual(started[0], history.ms_of(took[0]) - 1000)
 

@@ -115,25 +115,25 @@ class WhatJobsWaitFor(story.Story):
         failed = self.break_a()
         for time in ((), (failed["due"],), (failed["ended"],)):
             said = self.one.run("why", "b", *time).stdout
-            self.assertIn("b did not run: upstream a ended failed at ", said)
-            self.assertIn("(exit 1); b runs after it ends ok", said)
+            self.assertIn("b did not run: upstream job a failed at ", said)
+            self.assertIn("(exit 1); b runs only if it succeeds", said)
             told = self.one.ask("why", "b", *time)
             self.assertEqual((told["is_due"], told["outcome"]), (False, None))
             self.assertEqual((told["upstream"]["job"], told["upstream"]["outcome"]), ("a", "failed"))
             self.assertEqual(told["upstream"]["ended"], failed["ended"])
-            self.assertIn("upstream a ended failed", told["reason"])
+            self.assertIn("upstream job a failed", told["reason"])
 
     def test_who_has_not_run_since_is_told_why(self):
         row = self.wait_for_b()
         self.break_a()
         said = self.one.run("why", "b").stdout
         self.assertTrue(said.startswith("ok"), said)
-        self.assertIn("since then: upstream a ended failed at ", said)
+        self.assertIn("since then: upstream job a failed at ", said)
         told = self.one.ask("why", "b", row["due"])
         self.assertEqual((told["outcome"], told["upstream"]), ("ok", None))
 
     def test_what_has_no_times_of_its_own_says_what_it_waits_for(self):
-        self.assertIn("it has no times of its own: after a", self.one.run("why", "b", "2020-02-02 02:02").stdout)
+        self.assertIn("it has no time-based schedule: after a", self.one.run("why", "b", "2020-02-02 02:02").stdout)
 
     def test_a_pause_is_told_with_who_made_it_its_end_and_its_note(self):
         self.one.add("tick", "--every", "1s", "--", "true")

@@ -4,6 +4,7 @@
 #include "proto/address.h"
 #include "proto/control.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 #include "tests/sim/story.h"
 
 #include <string.h>
@@ -181,7 +182,7 @@ static void look_for_advice(const struct control_reply *reply, void *context)
 {
     bool *is_advised = context;
     for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.problem_count; i++)
-        *is_advised |= strstr(reply->is.status.problems[i], "katydid rejoin") != NULL;
+        *is_advised |= reason_code(reply->is.status.problems[i]) == REASON_FINDING_ISOLATED;
 }
 
 // Somebody who has lost all others for a while is told what to type, and no longer when they are back.

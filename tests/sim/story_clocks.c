@@ -1,4 +1,5 @@
 // story_clocks.c - clocks that are wrong, that come up in the past, that are set: who is believed, what runs.
+#include "proto/reason.h"
 #include "tests/sim/story.h"
 
 #include "node/core/state.h"
@@ -34,7 +35,7 @@ static struct control_status status_of(struct sim_node *node, char reason[160])
     struct sim_answer *answer = sim_person_ask(node->sim, node, &request);
     assert_true(answer->count);
     sim_answer_get(answer, 0, &arena, &reply);
-    snprintf(reason, 160, "%s", reply.is.status.clock_reason);
+    reason_copy(reason, 160, reason_text(reply.is.status.clock_reason).text);
     struct control_status status = reply.is.status;
     arena_deinit(&arena);
     sim_answer_free(answer);
@@ -67,7 +68,7 @@ static void a_clock_far_from_the_others_is_not_believed(void **state)
     sim_node_step_clock(owner, (int64_t)MINUTES(30));
     sim_run(sim, SECONDS(30));
     assert_false(status_of(owner, reason).clock_trusted);
-    assert_non_null(strstr(reason, "ahead of the clocks of 2 others"));
+    assert_non_null(strstr(reason, "ahead of the other nodes (2 compared)"));
     assert_true(is_trusted(story_other(sim, owner)));
     struct sim_node *heir = story_owner(sim, "digest");
     assert_non_null(heir);
@@ -106,7 +107,7 @@ static void a_machine_that_comes_up_in_the_past_waits_for_its_clock(void **state
     sim_node_start(node);
     sim_run(sim, MINUTES(10));
     assert_false(status_of(node, reason).clock_trusted);
-    assert_non_null(strstr(reason, "before the last one that was stored"));
+    assert_non_null(strstr(reason, "before the last one saved"));
     size_t starts = story_starts(sim, "digest");
     sim_run(sim, MINUTES(20));
     assert_int_equal(story_starts(sim, "digest"), starts);

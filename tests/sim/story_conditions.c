@@ -1,4 +1,5 @@
 // story_conditions.c - a due time waits for the conditions of its job, and what may happen meanwhile.
+#include "proto/reason.h"
 #include "tests/sim/story.h"
 
 #include <stdio.h>
@@ -44,9 +45,10 @@ static void take_reply(const struct control_reply *reply, void *context)
 {
     struct told *told = context;
     if (reply->kind == CONTROL_REPLY_WHY)
-        snprintf(told->reason, sizeof told->reason, "%s", reply->is.why.reason);
+        reason_copy(told->reason, sizeof told->reason, reason_text(reply->is.why.reason).text);
     if (reply->kind == CONTROL_REPLY_STORY)
-        told->wait_count += strstr(reply->is.story.what, "waits for up to 10m: " READING) != NULL;
+        told->wait_count += strstr(reason_text(reply->is.story.what).text,
+                                   "waiting up to 10m for a condition: " READING) != NULL;
 }
 
 static struct told why(struct sim *sim)

@@ -1,4 +1,5 @@
 // story_failing.c - what a job says about its own failures holds whoever owns it, and whenever.
+#include "proto/reason.h"
 #include "tests/sim/story.h"
 
 #include <stdio.h>
@@ -71,9 +72,10 @@ static void take_told(const struct control_reply *reply, void *context)
     if (reply->kind == CONTROL_REPLY_JOB && reply->is.job.paused)
         snprintf(end, room, "%s\n", reply->is.job.problem);
     if (reply->kind == CONTROL_REPLY_WHY)
-        snprintf(end, room, "%s\n", reply->is.why.reason);
+        snprintf(end, room, "%s\n", reason_text(reply->is.why.reason).text);
     if (reply->kind == CONTROL_REPLY_STATUS && reply->is.status.problem_count)
-        snprintf(end, room, "%s\n", reply->is.status.problems[reply->is.status.problem_count - 1]);
+        snprintf(end, room, "%s\n",
+                 reason_text(reply->is.status.problems[reply->is.status.problem_count - 1]).text);
 }
 
 static bool says(struct sim_node *node, struct control_request request, const char *part)

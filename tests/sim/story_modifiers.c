@@ -1,4 +1,5 @@
 // story_modifiers.c - what bends a schedule: jitter, catching up with a spread, blackouts.
+#include "proto/reason.h"
 #include "tests/sim/story.h"
 
 #include <stdio.h>
@@ -179,7 +180,7 @@ static size_t rows_with(struct sim_node *node, const char *job, const char *reas
 static void copy_why(const struct control_reply *reply, void *context)
 {
     if (reply->kind == CONTROL_REPLY_WHY)
-        snprintf(context, 256, "%s", reply->is.why.reason);
+        reason_copy(context, 256, reason_text(reply->is.why.reason).text);
 }
 
 static void why_of(struct sim_node *node, const char *job, int64_t due_ms, char out[256])
@@ -528,9 +529,9 @@ static size_t zone_problems(struct sim_node *node, char text[256])
     size_t count = 0;
     sim_answer_get(answer, 0, &arena, &reply);
     for (size_t i = 0; i < reply.is.status.problem_count; i++) {
-        if (!strstr(reply.is.status.problems[i], "time zone data"))
+        if (reason_code(reply.is.status.problems[i]) != REASON_FINDING_ZONE_DATA_DIFFERS)
             continue;
-        snprintf(text, 256, "%s", reply.is.status.problems[i]);
+        reason_copy(text, 256, reason_text(reply.is.status.problems[i]).text);
         count++;
     }
     arena_deinit(&arena);

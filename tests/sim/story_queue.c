@@ -1,4 +1,5 @@
 // story_queue.c - more is due than there is room for: runs wait, are frozen, and meet misfortune meanwhile.
+#include "proto/reason.h"
 #include "tests/sim/story.h"
 
 #include "node/core/state.h"
@@ -43,8 +44,8 @@ static void note(const struct control_reply *reply, void *context)
         snprintf(told->discipline, sizeof told->discipline, "%s", reply->is.queue.discipline);
     } else if (reply->kind == CONTROL_REPLY_STATUS) {
         for (size_t i = 0; i < reply->is.status.problem_count; i++)
-            if (strstr(reply->is.status.problems[i], "turn here"))
-                snprintf(told->text, sizeof told->text, "%s", reply->is.status.problems[i]);
+            if (reason_code(reply->is.status.problems[i]) == REASON_FINDING_LONG_WAIT)
+                reason_copy(told->text, sizeof told->text, reason_text(reply->is.status.problems[i]).text);
     } else if (reply->kind == CONTROL_REPLY_TURN && !told->count++) {
         told->turn = reply->is.turn;
         snprintf(told->text, sizeof told->text, "%s", reply->is.turn.behind);
@@ -221,7 +222,7 @@ static void who_waits_beyond_its_limit_is_missed_and_who_has_none_runs_hours_lat
     assert_string_equal(told.text, "wait limit: waited 5m for its turn");
     assert_string_equal(ask(sim->nodes[0], CONTROL_STATUS, "").text, "");
     sim_run(sim, HOURS(1));
-    assert_non_null(strstr(ask(sim->nodes[0], CONTROL_STATUS, "").text, "job patient has waited"));
+    assert_non_null(strstr(ask(sim->nodes[0], CONTROL_STATUS, "").text, "job patient has been queued"));
     sim_run(sim, HOURS(1));
     story_all(sim->nodes[0], "patient", LEDGER_OK);
     story_end(sim);

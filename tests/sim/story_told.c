@@ -7,6 +7,7 @@
 #include "proto/definition.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 #include "tests/sim/story.h"
 
 #include <stdio.h>
@@ -42,7 +43,8 @@ static void take_status(const struct control_reply *reply, void *context)
     struct problems *problems = context;
     for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.problem_count; i++) {
         size_t used = strlen(problems->text);
-        snprintf(problems->text + used, sizeof problems->text - used, "%s\n", reply->is.status.problems[i]);
+        snprintf(problems->text + used, sizeof problems->text - used, "%s\n",
+                 reason_text(reply->is.status.problems[i]).text);
         problems->count++;
     }
 }
@@ -87,7 +89,7 @@ static void status_names_a_machine_that_died_and_not_one_that_left(void **state)
     sim_run(sim, MINUTES(1));
     struct problems told = status(sim->nodes[0]);
     assert_int_equal(told.count, 1);
-    assert_non_null(strstr(told.text, "node n3 has not answered"));
+    assert_non_null(strstr(told.text, "node n3 has been offline"));
     sim_node_switch_on(sim->nodes[2]);
     sim_run(sim, MINUTES(1));
     assert_int_equal(status(sim->nodes[0]).count, 0);
@@ -105,8 +107,8 @@ static void status_names_a_machine_whose_disk_keeps_nothing(void **state)
     for (size_t i = 0; i < sim->node_count; i++) {
         struct problems told = status(sim->nodes[i]);
         assert_int_equal(told.count, 1);
-        assert_non_null(strstr(told.text, i == 1 ? "the disk does not keep what is written to it"
-                                                 : "node n2 cannot see to all jobs: its disk does not keep"));
+        assert_non_null(strstr(told.text, i == 1 ? "disk writes are failing: this node"
+                                                 : "node n2 is degraded: its disk writes are failing"));
     }
     sim_disk_mend(&sim->nodes[1]->disk);
     sim_node_power_cut(sim->nodes[1]);

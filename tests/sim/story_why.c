@@ -1,4 +1,5 @@
 // story_why.c - what `why` answers: the reason, who stopped it, what befell the nodes, when it is due.
+#include "proto/reason.h"
 #include "tests/sim/story.h"
 
 #include <stdio.h>
@@ -21,11 +22,11 @@ static void take_reply(const struct control_reply *reply, void *context)
         told->before_ms = reply->is.why.before_ms;
         told->after_ms = reply->is.why.after_ms;
         told->status = reply->is.why.status;
-        snprintf(told->reason, sizeof told->reason, "%s", reply->is.why.reason);
+        reason_copy(told->reason, sizeof told->reason, reason_text(reply->is.why.reason).text);
     } else if (reply->kind == CONTROL_REPLY_STORY) {
         size_t used = strlen(told->lines);
         snprintf(told->lines + used, sizeof told->lines - used, "%s: %s\n", reply->is.story.node,
-                 reply->is.story.what);
+                 reason_text(reply->is.story.what).text);
         assert_true((uint64_t)reply->is.story.at_ms >= told->last_ms); // in order
         told->last_ms = (uint64_t)reply->is.story.at_ms;
     }
@@ -72,7 +73,7 @@ static void it_names_who_paused(void **state)
     assert_int_equal(told.status, LEDGER_OPEN);
     expect_text(told.reason, "paused by ");
     told = why(sim->nodes[0], "main/job", "2026-09-22 11:00:00");
-    expect_text(told.reason, "it lies ahead; paused by ");
+    expect_text(told.reason, "in the future; paused by ");
     story_until(sim, "2026-09-22 10:06:02");
     told = why(sim->nodes[0], "main/job", "2026-09-22 10:03:00");
     assert_int_equal(told.status, LEDGER_SKIPPED);
@@ -114,7 +115,7 @@ static void it_tells_what_befell_the_nodes_of_the_job(void **state)
     story_until(sim, "2026-09-22 10:03:30");
     struct told told = why(story_other(sim, owner), "main/job", "2026-09-22 10:03:00");
     expect_text(told.lines, "was stopped or asleep");
-    expect_text(told.lines, "took the job over");
+    expect_text(told.lines, "took over the job");
     sim_node_step_clock(story_owner(sim, "job"), 5000);
     story_until(sim, "2026-09-22 10:06:30");
     told = why(story_other(sim, story_owner(sim, "job")), "main/job", "2026-09-22 10:04:00");
@@ -133,7 +134,7 @@ static void it_tells_of_a_restart(void **state)
     sim_node_start(sim->nodes[0]);
     story_until(sim, "2026-09-22 10:04:00");
     struct told told = why(sim->nodes[0], "main/job", "2026-09-22 10:03:00");
-    expect_text(told.lines, "n1: started, generation 2");
+    expect_text(told.lines, "n1: agent started (generation 2)");
     story_end(sim);
 }
 
@@ -153,9 +154,9 @@ static void it_tells_a_second_take_from_the_first(void **state)
     assert_ptr_equal(story_owner(sim, "job"), heir);
     story_until(sim, "2026-09-22 10:03:05");
     struct told told = why(heir, "main/job", "2026-09-22 10:03:00");
-    expect_text(told.lines, "took the job over");
-    expect_text(told.lines, "took the job anew");
-    expect_text(told.lines, ": a node came back");
+    expect_text(told.lines, "took over the job");
+    expect_text(told.lines, "reacquired the job");
+    expect_text(told.lines, " after a node came back");
     story_end(sim);
 }
 

@@ -6,6 +6,7 @@
 #include "proto/definition.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 #include "tests/sim/sim_liar.h"
 #include "tests/sim/sim_twin.h"
 #include "tests/sim/story.h"
@@ -50,8 +51,9 @@ static void add_status(const struct control_reply *reply, void *context)
 {
     char *text = context;
     for (size_t i = 0; i < reply->is.status.problem_count; i++)
-        if (strstr(reply->is.status.problems[i], "time zone"))
-            snprintf(text + strlen(text), 512 - strlen(text), "%s\n", reply->is.status.problems[i]);
+        if (strstr(reason_text(reply->is.status.problems[i]).text, "time zone"))
+            snprintf(text + strlen(text), 512 - strlen(text), "%s\n",
+                     reason_text(reply->is.status.problems[i]).text);
 }
 
 static void status_of(struct sim_node *node, char text[512])
@@ -75,7 +77,7 @@ static void problem_of(struct sim_node *node, char text[512])
 static void add_why(const struct control_reply *reply, void *context)
 {
     if (reply->kind == CONTROL_REPLY_WHY)
-        snprintf(context, 512, "%s", reply->is.why.reason);
+        reason_copy(context, 512, reason_text(reply->is.why.reason).text);
 }
 
 static void who_does_not_know_the_zone_owns_no_job_of_it(void **state)

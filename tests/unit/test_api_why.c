@@ -3,6 +3,7 @@
 #include "node/core/client/answer.h"
 #include "node/core/event.h"
 #include "proto/message.h"
+#include "proto/reason.h"
 #include "tests/unit/support_client.h"
 #include "tests/unit/support_room.h"
 
@@ -68,11 +69,11 @@ static void what_nobody_wrote_about_is_explained_by_the_schedule(void **state)
     assert_false(told->is_due);
     assert_int_equal(told->before_ms, minute(5));
     assert_int_equal(told->after_ms, minute(6));
-    assert_string_equal(told->reason, "it was not due then");
-    assert_string_equal(why(minute(NOW + 1))->reason, "it lies ahead");
+    assert_int_equal(reason_code(told->reason), REASON_WHY_NOT_DUE);
+    assert_int_equal(reason_code(why(minute(NOW + 1))->reason), REASON_WHY_IN_FUTURE);
     job->spec.since = (uint64_t)minute(4) << 16;
-    assert_string_equal(why(minute(4))->reason, "the schedule began later than this");
-    assert_string_equal(why(minute(5))->reason, "nothing is written about it on this node");
+    assert_int_equal(reason_code(why(minute(4))->reason), REASON_WHY_BEFORE_SCHEDULE);
+    assert_int_equal(reason_code(why(minute(5))->reason), REASON_WHY_NO_RECORD);
     jobs_set_problem(job, "there is no user bob");
     assert_string_equal(why(minute(5))->reason, "there is no user bob");
 }
@@ -152,14 +153,14 @@ static void told(const char *const *lines, size_t count)
     assert_int_equal(heard->replies[0].is.why.status, LEDGER_FAILED);
     assert_int_equal(heard->count, 1 + count);
     for (size_t i = 0; i < count; i++)
-        assert_string_equal(heard->replies[1 + i].is.story.what, lines[i]);
+        assert_string_equal(reason_text(heard->replies[1 + i].is.story.what).text, lines[i]);
 }
 
 static void lines_of_all_nodes_are_put_in_order_and_told_once(void **state)
 {
     (void)state;
     static const char *const lines[] = {"took the job", "started run ab000000", "the disk is slow",
-                                        "failed, exit 3; no output", "copies 1/2: node-100"};
+                                        "failed: exit 3; no output", "replicas 1/2: node-100"};
     begin_story();
     wrote(&room->self.id, "main/backup", minute(5) + 1000, "the disk is slow");
     wrote(&other, "main/backup", minute(5) - 1000, "took the job");
@@ -171,7 +172,7 @@ static void what_a_node_says_of_itself_is_told_if_it_had_to_do_with_it(void **st
 {
     (void)state;
     static const char *const lines[] = {"started run ab000000", "takes work again",
-                                        "failed, exit 3; no output", "copies 1/2: node-100"};
+                                        "failed: exit 3; no output", "replicas 1/2: node-100"};
     const struct node_id stranger = {{9}};
     begin_story();
     wrote(&stranger, "", minute(5) + 500, "was drained by a person");
@@ -182,8 +183,8 @@ static void what_a_node_says_of_itself_is_told_if_it_had_to_do_with_it(void **st
 static void what_is_about_another_due_time_is_left_out(void **state)
 {
     (void)state;
-    static const char *const lines[] = {"started run ab000000", "failed, exit 3; no output",
-                                        "copies 1/2: node-100"};
+    static const char *const lines[] = {"started run ab000000", "failed: exit 3; no output",
+                                        "replicas 1/2: node-100"};
     struct event_row row = {.kind = EVENT_ROW_STORY};
     begin_story();
     row.is.story = (struct event_story){.job = "main/backup",
@@ -195,7 +196,7 @@ static void what_is_about_another_due_time_is_left_out(void **state)
     told(lines, COUNT_OF(lines));
 }
 
-static void a_line_that_is_too_long_is_cut_between_two_letters(void **state)
+static void the_longest_entry_that_a_peer_may_send_is_not_cut(void **state)
 {
     (void)state;
     char line[LIMIT_TEXT_SIZE_MAX + 1] = "";
@@ -203,7 +204,7 @@ static void a_line_that_is_too_long_is_cut_between_two_letters(void **state)
         strcat(line, "ä");
     begin_story();
     wrote(&other, "main/backup", minute(5), line);
-    assert_int_equal(strlen(hear()->replies[1].is.story.what), LIMIT_TEXT_SIZE_MAX - 2);
+    assert_int_equal(strlen(hear()->replies[1].is.story.what), LIMIT_TEXT_SIZE_MAX);
 }
 
 static void a_node_tells_its_own_story_and_of_names_that_jobs_can_have(void **state)
@@ -262,7 +263,7 @@ int main(void)
         TEST(lines_of_all_nodes_are_put_in_order_and_told_once),
         TEST(what_a_node_says_of_itself_is_told_if_it_had_to_do_with_it),
         TEST(what_is_about_another_due_time_is_left_out),
-        TEST(a_line_that_is_too_long_is_cut_between_two_letters),
+        TEST(the_longest_entry_that_a_peer_may_send_is_not_cut),
         TEST(a_node_tells_its_own_story_and_of_names_that_jobs_can_have),
         TEST(a_claim_within_a_stretch_has_its_verdict),
     };

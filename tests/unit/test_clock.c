@@ -2,6 +2,7 @@
 #include "node/core/intake/clock_judge.h"
 #include "node/core/intake/intake.h"
 #include "node/core/self/clock.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -59,7 +60,7 @@ static void a_time_before_this_program_was_made_is_wrong(void **state)
     room->self.clock.built_ms = SUPPORT_WALL_MS + 1;
     show(SUPPORT_WALL_MS);
     assert_false(clock_is_trusted(&room->self));
-    assert_non_null(strstr(room->self.clock.reason, "before this program was made"));
+    assert_int_equal(reason_code(room->self.clock.reason), REASON_CLOCK_BEFORE_BUILD);
     assert_non_null(support_room_next(room, EFFECT_NOTICE));
 }
 
@@ -95,7 +96,8 @@ static void a_clock_far_from_the_others_goes_by_theirs(void **state)
     is_trusted_at(room->self.clock.shown_ms);
     compare(2 * HOUR_MS);
     assert_false(clock_is_trusted(&room->self));
-    assert_non_null(strstr(room->self.clock.reason, "behind the clocks of 3 others"));
+    assert_int_equal(reason_code(room->self.clock.reason), REASON_CLOCK_BEHIND);
+    assert_int_equal(reason_number(room->self.clock.reason, "count"), 3);
     assert_true(llabs(room->self.wall_ms - room->self.clock.shown_ms - 2 * HOUR_MS) <= CLOCK_CORRECT_MS);
     compare(0); // it was set right
     is_trusted_at(room->self.clock.shown_ms);

@@ -1,5 +1,6 @@
 // test_ends.c - how occurrences ended, for the jobs that come after them.
 #include "node/core/cause/ends.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -138,7 +139,8 @@ static void who_waited_for_it_to_end_well_is_told_that_it_did_not(void **state)
     end("main/backup", 1, 2, LEDGER_FAILED);
     const struct effect *line = support_room_next(room, EFFECT_STORE);
     assert_string_equal(line->is.write.story.job, "main/report");
-    assert_string_equal(line->is.write.story.what, "upstream backup: failed, so it was not due by that");
+    assert_string_equal(reason_text(line->is.write.story.what).text,
+                        "not triggered: the outcome of upstream job backup was failed");
 }
 
 static struct known_key occurrence_after(const struct job *job, size_t newest)

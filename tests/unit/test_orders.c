@@ -65,11 +65,11 @@ static void runs_requested_in_one_millisecond_get_different_times(void **state)
     give(&order);
     order.random[0] = 2;
     give(&order);
-    assert_int_equal(job->pending_count, 2);
+    assert_int_equal(job->pending.count, 2);
     for (size_t i = 0; i < 2; i++) {
-        const struct known_due *due = known_find(&job->known, &job->pending[i].key);
+        const struct known_due *due = known_find(&job->known, &job->pending.items[i].key);
         assert_int_equal(due->attempts[0].claimed_ms, room->self.wall_ms + (int64_t)i);
-        assert_int_equal(job->pending[i].start_ms, due->attempts[0].claimed_ms);
+        assert_int_equal(job->pending.items[i].start_ms, due->attempts[0].claimed_ms);
     }
 }
 

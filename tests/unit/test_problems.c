@@ -35,8 +35,8 @@ static void one(const char *what, const char *command)
 {
     const struct problems problems = find();
     assert_int_equal(problems.count, 1);
-    assert_non_null(strstr(problems.text[0], what));
-    assert_non_null(strstr(problems.text[0], command));
+    assert_non_null(strstr(reason_text(problems.reasons[0].packed).text, what));
+    assert_non_null(strstr(reason_text(problems.reasons[0].packed).text, command));
 }
 
 static struct job *job_called(const char *name)
@@ -62,7 +62,7 @@ static void a_dead_node_is_named_with_how_to_let_go_of_it(void **state)
     (void)support_room_meet(room, OTHER + 1, NULL);
     support_room_wait(room, &other);
     (void)support_room_hear(room, OTHER + 1, well);
-    one("node-101 has not answered for", "`katydid expel node-101`");
+    one("node-101 has been offline for", "`katydid expel node-101`");
     assert_int_equal(find().findings[0].matter, CONTROL_OF_NODE);
     assert_string_equal(find().findings[0].subject, "node-101");
 }
@@ -122,7 +122,7 @@ static void a_problem_that_names_its_command_gets_no_other(void **state)
     jobs_set_problem(job_called("a"),
                      "denied: signer revoked; `katydid key revoke ann --adopt` takes it over");
     one("job a: denied", "`katydid key revoke ann --adopt`");
-    assert_null(strstr(find().text[0], "katydid edit"));
+    assert_null(strstr(reason_text(find().reasons[0].packed).text, "katydid edit"));
 }
 
 static void of_many_the_last_line_says_how_many_more(void **state)
@@ -135,8 +135,8 @@ static void of_many_the_last_line_says_how_many_more(void **state)
     }
     const struct problems problems = find(); // a copy: its `list` points to what is gone
     assert_int_equal(problems.count, PROBLEMS_COUNT_MAX);
-    assert_non_null(strstr(problems.text[0], "`katydid edit job-0`"));
-    assert_string_equal(problems.text[PROBLEMS_COUNT_MAX - 1], "and 5 more");
+    assert_non_null(strstr(reason_text(problems.reasons[0].packed).text, "`katydid edit job-0`"));
+    assert_string_equal(reason_text(problems.reasons[PROBLEMS_COUNT_MAX - 1].packed).text, "and 5 more");
 }
 
 static void what_jobs_share_counts_once_where_no_line_is_left(void **state)
@@ -160,7 +160,7 @@ static void what_jobs_share_counts_once_where_no_line_is_left(void **state)
     (void)zones_find(&room->self, "Mars/Olympus", &problem);
     strcpy(room->self.zones.items[0].problem, "time zone Mars/Olympus is unknown: install or update tzdata");
     const struct problems problems = find();
-    assert_string_equal(problems.text[PROBLEMS_COUNT_MAX - 1], "and 1 more");
+    assert_string_equal(reason_text(problems.reasons[PROBLEMS_COUNT_MAX - 1].packed).text, "and 1 more");
 }
 
 static void who_is_out_hears_of_nothing_else(void **state)
@@ -172,7 +172,7 @@ static void who_is_out_hears_of_nothing_else(void **state)
     one("expelled", "`katydid join --anew -`");
     room->self.is_expelled = false;
     room->fleet.twin.is_aside = true;
-    one("copy of node node-100", "`katydid join --anew -`");
+    one("clone of node node-100", "`katydid join --anew -`");
 }
 
 static void a_node_says_of_others_what_they_say_themselves(void **state)
@@ -182,7 +182,7 @@ static void a_node_says_of_others_what_they_say_themselves(void **state)
     struct member_alive full = well, doubtful = well;
     full.storage = MEMBER_STORAGE_FULL;
     (void)support_room_hear(room, OTHER, full);
-    one("node-101 cannot see to all jobs: its disk is full", "`katydid status` there");
+    one("node-101 is degraded: its disk is full", "`katydid status` there");
     doubtful.incarnation = 3;
     doubtful.clock_trusted = false;
     (void)support_room_hear(room, OTHER, doubtful);
@@ -200,7 +200,7 @@ static void who_answers_no_take_holds_up_jobs(void **state)
     job->tenure.role = TENURE_TAKING;
     none();
     job->takeover.peers[0].tries++;
-    one("node-101 does not say what it knows", "`katydid expel node-101`");
+    one("node-101 does not answer takeover requests", "`katydid expel node-101`");
     job->takeover.peers[0].answered = true;
     none();
 }
@@ -212,12 +212,13 @@ static void what_is_wrong_here_comes_first(void **state)
     room->self.storage = EVENT_STORAGE_FAILED;
     room->self.slots = 0;
     room->self.clock.is_distrusted = true;
-    strcpy(room->self.clock.reason, "it is 100 s behind the clocks of 3 others");
+    strcpy(room->self.clock.reason, reason_make(REASON_CLOCK_BEHIND, 40000, 3).packed);
     const struct problems problems = find();
     assert_int_equal(problems.count, 4);
-    assert_non_null(strstr(problems.text[0], "the disk does not keep"));
-    assert_non_null(strstr(problems.text[2], "100 s behind the clocks of 3 others; set it"));
-    assert_non_null(strstr(problems.text[3], "job backup"));
+    assert_non_null(strstr(reason_text(problems.reasons[0].packed).text, "disk writes are failing"));
+    assert_non_null(strstr(reason_text(problems.reasons[2].packed).text,
+                           "40s behind the other nodes (3 compared); set it"));
+    assert_non_null(strstr(reason_text(problems.reasons[3].packed).text, "job backup"));
 }
 
 static void zone_data_that_differ_are_told_with_both_versions(void **state)

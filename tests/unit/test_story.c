@@ -28,11 +28,12 @@ static void a_line_says_what_it_is_about(void **state)
     const struct known_key key = schedule_key(&room->schedule, job, &job->triggers[0], SUPPORT_WALL_MS);
     const struct occurrence_id occurrence = jobs_occurrence_id(job, &key);
     support_room_forget(room);
-    story_add(&room->self, job, &key, "attempt %d", 2);
-    story_add(&room->self, job, NULL, "edited");
-    story_add(&room->self, NULL, &key, "drained");
+    story_add(&room->self, job, &key, REASON_LOG_CLAIMED, 2);
+    story_add(&room->self, job, NULL, REASON_LOG_ADOPTED);
+    story_add(&room->self, NULL, &key, REASON_LOG_DRAINED);
     struct event_story line = next();
-    assert_string_equal(line.what, "attempt 2");
+    assert_int_equal(reason_code(line.what), REASON_LOG_CLAIMED);
+    assert_int_equal(reason_number(line.what, "attempt"), 2);
     assert_string_equal(line.job, "main/backup");
     assert_true(hash_equal(&line.occurrence, &occurrence.hash));
     line = next();
@@ -46,8 +47,8 @@ static void a_line_says_what_it_is_about(void **state)
 static void lines_of_one_moment_keep_their_order(void **state)
 {
     (void)state;
-    story_add(&room->self, NULL, NULL, "first");
-    story_add(&room->self, NULL, NULL, "second");
+    story_add(&room->self, NULL, NULL, REASON_LOG_DRAINED);
+    story_add(&room->self, NULL, NULL, REASON_LOG_UNDRAINED);
     const uint64_t first = next().stamp;
     assert_true(next().stamp > first);
 }
@@ -55,8 +56,10 @@ static void lines_of_one_moment_keep_their_order(void **state)
 static void a_long_line_is_cut(void **state)
 {
     (void)state;
-    story_add(&room->self, NULL, NULL, "%*s", 2 * LIMIT_TEXT_SIZE_MAX, "end");
-    assert_int_equal(strlen(next().what), LIMIT_TEXT_SIZE_MAX - 1);
+    char path[2 * LIMIT_TEXT_SIZE_MAX] = "";
+    memset(path, 'x', sizeof path - 1);
+    story_add(&room->self, NULL, NULL, REASON_LOG_FILE_CHANGED, path);
+    assert_int_equal(strlen(reason_string(next().what, "path").text), REASON_ARGUMENT_SIZE - 1);
 }
 
 int main(void)

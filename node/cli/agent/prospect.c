@@ -9,6 +9,7 @@
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
 #include "node/io/runner/exec/flaw.h"
+#include "proto/reason.h"
 
 struct looking {
     struct prospect *prospect;
@@ -120,6 +121,6 @@ void prospect_tell_others(struct prospect *prospect, struct session *session,
     name_join_job(definition->namespace_name, definition->name, job);
     client_send(&session->client, &(struct control_request){.kind = CONTROL_LOOK, .job = job});
     while (client_next(&session->client, CONTROL_REPLY_STORY, &reply))
-        say(&looking, "%s", reply.is.story.what);
+        say(&looking, "%s", reason_text(reply.is.story.what).text);
     prospect->waited_ms += session->client.end.exit_status ? PROSPECT_WAIT_MS : clock_now_ms() - begun_ms;
 }

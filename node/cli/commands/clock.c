@@ -15,7 +15,7 @@ static json_t *clock_document(const struct control_status *status)
     bool is_known = status->clock_error_ms && status->clock_error_ms < UINT32_MAX;
     return json_pack("{s:o, s:o, s:b, s:s, s:o, s:I, s:I}", "node", document_text(status->node_name), "time",
                      document_time(status->wall_ms), "trusted", status->clock_trusted, "reason",
-                     status->clock_reason, "error_ms",
+                     reason_text(status->clock_reason).text, "error_ms",
                      is_known ? json_integer(status->clock_error_ms) : json_null(), "offset_ms",
                      (json_int_t)status->clock_offset_ms, "peers", (json_int_t)status->clock_peers);
 }
@@ -50,7 +50,7 @@ static void print_clock(const struct control_status *status)
     print_line("node      %s", status->node_name);
     print_line("clock     %s", local_time_long(zone_file_local().zone, status->wall_ms).text);
     print_line("trusted   %s%s%s", status->clock_trusted ? "yes" : "no", status->clock_reason[0] ? ": " : "",
-               status->clock_reason);
+               reason_text(status->clock_reason).text);
     print_error(status->clock_error_ms);
     print_others(status->clock_peers, status->clock_offset_ms);
 }

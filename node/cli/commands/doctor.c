@@ -1,5 +1,4 @@
 // `doctor`: late? did not fire? failed? log incomplete? The cause, and what to type.
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,77 +9,79 @@
 #include "node/cli/doctor/host_check.h"
 #include "node/cli/doctor/job_check.h"
 #include "node/cli/doctor/member_check.h"
-#include "node/cli/job/wording.h"
 #include "node/io/clock.h"
 
 enum { DAY_MS = 24 * 3600 * 1000 };
 
 // ---- what `status` says ----
 
-// The agent's problems are sentences (node/core/api/problems.c), known here by their words. What they advise
-// beyond a look, like expelling, stays in the sentence with its condition.
-static const struct {
-    const char *words;
-    const char *kind;    // NULL: another check tells it, with its cause
-    const char *command; // NULL: that of its kind, on this machine
-} PROBLEMS[] = {
-    {" has not answered for ", NULL, NULL},
-    {"is unknown on this machine", NULL, NULL},
-    {"its clock is not trusted", NULL, NULL},
-    {" cannot see to all jobs", "node", "katydid status"},
-    {"the disk ", "disk", NULL},
-    {"time zone data ", "zone", NULL},
-    {"the clock is not trusted", "clock", "katydid clock"},
-    {" is not confined", "confinement", "katydid status --node"},
-    {"no other node answers", "port", "ip address"},
-    {" operator ", "key", "katydid key list"},
-    {"the root key ", "key", "katydid key list"},
-    {"", "node", "katydid members"},
+// How to report each finding of the agent. Advice that is not safe to paste, such as expelling a node, stays
+// in the finding's text together with its condition.
+static const struct advice {
+    enum reason_code code;
+    const char *kind;    // NULL: another check reports it, with its cause
+    const char *command; // NULL: the check for this kind picks one
+    bool is_remote;      // the command is for the node that the finding is about
+} ADVICE[] = {
+    {REASON_FINDING_NODE_OFFLINE, NULL, NULL, false},
+    {REASON_FINDING_NODE_CLOCK_UNTRUSTED, NULL, NULL, false},
+    {REASON_FINDING_ZONE_UNKNOWN, NULL, NULL, false},
+    {REASON_FINDING_NODE_DISK_FULL, "node", "katydid status", true},
+    {REASON_FINDING_NODE_DISK_FAILED, "node", "katydid status", true},
+    {REASON_FINDING_NODE_RUNNER_FAILED, "node", "katydid status", true},
+    {REASON_FINDING_DISK_FULL, "disk", NULL, false},
+    {REASON_FINDING_DISK_FAILED, "disk", NULL, false},
+    {REASON_FINDING_RUNNER_FAILED, "disk", NULL, false},
+    {REASON_FINDING_ZONE_DATA_DIFFERS, "zone", NULL, false},
+    {REASON_FINDING_CLOCK_UNTRUSTED, "clock", "katydid clock", false},
+    {REASON_FINDING_UNCONFINED, "confinement", "katydid status --node", false},
+    {REASON_FINDING_ISOLATED, "port", "ip address", false},
+    {REASON_FINDING_KEY_EXPIRING, "key", "katydid key list", false},
+    {REASON_FINDING_KEY_EXPIRED, "key", "katydid key list", false},
+    {REASON_FINDING_KEY_POSTDATED, "key", "katydid key list", false},
+    {REASON_FINDING_AUTHORITY_FORK, "key", "katydid key list", false},
+    {REASON_NONE, "node", "katydid members", false}, // all other codes
 };
 
-static bool is_of_job(const char *problem)
+static bool is_of_job(const struct control_problem *problem)
 {
-    return wording_begins(problem, "job ") || wording_begins(problem, "channel ");
+    return problem->matter == CONTROL_OF_JOB || problem->matter == CONTROL_OF_CHANNEL;
 }
 
-// Is it to be mended on another node? Of two sets of zone data the older one is.
-static bool find_place(const char *problem, char ret_node[NAME_ROOM])
+static bool has_older_zone_data(const char *problem)
 {
-    char here[MEMBER_ZONE_DATA_ROOM], there[MEMBER_ZONE_DATA_ROOM];
-    if (sscanf(problem, "time zone data differs from that of node %63[^:]: %15s here, %15s", ret_node, here,
-               there) == 3)
-        return strcmp(there, here) < 0;
-    return strstr(problem, " cannot see to all jobs") && sscanf(problem, "node %63s", ret_node) == 1;
+    return reason_code(problem) == REASON_FINDING_ZONE_DATA_DIFFERS &&
+           strcmp(reason_string(problem, "there").text, reason_string(problem, "here").text) < 0;
 }
 
-static void tell_problem(struct checkup *checkup, const char *problem)
+static void report_problem(struct checkup *checkup, const struct control_problem *problem)
 {
-    char node[NAME_ROOM];
-    size_t i = 0;
-    while (!strstr(problem, PROBLEMS[i].words))
-        i++;
-    if (!PROBLEMS[i].kind)
+    const struct advice *advice = ADVICE;
+    while (advice->code && advice->code != reason_code(problem->text))
+        advice++;
+    if (!advice->kind)
         return;
+    const bool is_remote = advice->is_remote || has_older_zone_data(problem->text);
     const struct report_finding finding = {
-        .kind = PROBLEMS[i].kind, .needs_person = true, .on = find_place(problem, node) ? node : NULL};
-    report_add(&checkup->report, &finding, "%s", problem);
-    if (PROBLEMS[i].command || finding.on)
-        report_command(&checkup->report, "%s", PROBLEMS[i].command ? PROBLEMS[i].command : "katydid doctor");
+        .kind = advice->kind, .needs_person = true, .on = is_remote ? problem->subject : NULL};
+    report_add(&checkup->report, &finding, "%s", checkup_text(checkup, problem->text).text);
+    if (advice->command || is_remote)
+        report_command(&checkup->report, "%s", advice->command ? advice->command : "katydid doctor");
     else if (strcmp(finding.kind, "disk") == 0)
         host_check_advise_disk(checkup);
     else
         host_check_advise_zones(checkup);
 }
 
-// Those of jobs come last, so where the last one is of none, more of the fleet may have had no place.
-static void tell_problems(struct checkup *checkup)
+// Findings about jobs come last. If the list is cut off before them, findings about nodes may be missing.
+static void report_problems(struct checkup *checkup)
 {
     const size_t listed = MIN_OF(checkup->problem_count, (size_t)PROBLEMS_COUNT_MAX - 1);
     for (size_t i = 0; i < listed; i++)
-        if (!is_of_job(checkup->problems[i]))
-            tell_problem(checkup, checkup->problems[i]);
-    if (checkup->problem_count > listed && !is_of_job(checkup->problems[listed - 1]))
-        report_unseen(&checkup->report, "problems that `katydid status` has no room for");
+        if (!is_of_job(&checkup->problems[i]))
+            report_problem(checkup, &checkup->problems[i]);
+    if (checkup->problem_count > listed && !is_of_job(&checkup->problems[listed - 1]))
+        report_unseen(&checkup->report, "further problems that `katydid status` does not list");
 }
 
 static bool ask_status(struct checkup *checkup)
@@ -90,12 +91,15 @@ static bool ask_status(struct checkup *checkup)
                      CONTROL_REPLY_STATUS, &reply))
         return false;
     checkup->fleet = checkup_keep(checkup, reply.is.status.fleet_name);
-    checkup->problem_count = MIN_OF(reply.is.status.problem_count, COUNT_OF(checkup->problems));
-    for (size_t i = 0; i < checkup->problem_count; i++)
-        checkup->problems[i] = checkup_keep(checkup, reply.is.status.problems[i]);
+    checkup->problem_count = MIN_OF(reply.is.status.finding_count, COUNT_OF(checkup->problems));
+    for (size_t i = 0; i < checkup->problem_count; i++) {
+        const struct control_problem *found = &reply.is.status.findings[i];
+        checkup->problems[i] = (struct control_problem){found->matter, checkup_keep(checkup, found->subject),
+                                                        checkup_keep(checkup, found->text)};
+    }
     if (reply.is.status.drained) {
         report_add(&checkup->report, &(struct report_finding){.kind = "node"},
-                   "this node was drained, and takes no work until it is told to");
+                   "this node is drained and accepts no work");
         report_command(&checkup->report, "katydid drain --undo");
     }
     return true;
@@ -107,7 +111,7 @@ static bool ask_status(struct checkup *checkup)
 static int ask_agent(struct checkup *checkup, const struct command_line *line)
 {
     report_well(&checkup->report, "the agent");
-    tell_problems(checkup);
+    report_problems(checkup);
     checkup_ask_members(checkup);
     member_check_all(checkup);
     int status = job_check_all(checkup, line);
@@ -115,7 +119,7 @@ static int ask_agent(struct checkup *checkup, const struct command_line *line)
     if (!checkup->is_mute)
         return status;
     host_check_mute(checkup);
-    report_unseen(&checkup->report, "whatever was left when the agent fell silent");
+    report_unseen(&checkup->report, "the remaining checks (the agent stopped responding)");
     return COMMAND_DONE;
 }
 
@@ -142,8 +146,7 @@ static int visit(struct checkup *checkup, const struct command_line *line)
         host_check_mute(checkup);
     int status = answers ? ask_agent(checkup, line) : COMMAND_DONE;
     if (!answers)
-        report_unseen(&checkup->report,
-                      "jobs and the other nodes (`katydid doctor` on one of them does that)");
+        report_unseen(&checkup->report, "jobs and other nodes (run `katydid doctor` on another node)");
     if (!report_has_kind(&checkup->report, "disk"))
         host_check_disk(checkup);
     host_check_boot(checkup);
@@ -158,7 +161,7 @@ static int read_options(const struct command_line *line, struct checkup *checkup
     checkup->job = typed ? job : NULL;
     int status = option_time(line, "since", &context, &checkup->since_ms);
     if (status == COMMAND_DONE && checkup->since_ms > checkup->now_ms)
-        return print_usage("--since lies ahead; write a time that has passed, like 2h or yesterday 12:00");
+        return print_usage("--since must be in the past, such as 2h or \"yesterday 12:00\"");
     return status == COMMAND_DONE && typed ? job_view_name(typed, job) : status;
 }
 

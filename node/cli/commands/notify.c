@@ -29,8 +29,23 @@ struct sending {
     enum ledger_status status; // open: there was none
     int64_t at_ms;
     char node[NAME_ROOM];
-    char said[DELIVERY_ANSWER_ROOM + LETTER_TITLE_ROOM]; // by `send`, else the reason
+    char said[DELIVERY_ANSWER_ROOM + LETTER_TITLE_ROOM]; // the last line of `send`, else the run's reason
+    struct print_text answer, title;                     // of a message that was sent; "" if there was none
 };
+
+// Reads the tab-separated line that `send` prints after a delivery: a label, the receiver's answer, the
+// title.
+static void read_delivery(struct sending *sending)
+{
+    const char *first = strchr(sending->said, '\t'), *last = strrchr(sending->said, '\t');
+    if (sending->status != LEDGER_OK || first == last)
+        return;
+    sending->answer = print_format("%.*s", (int)(last - first - 1), first + 1);
+    sending->title = print_format("%s", last + 1);
+    char *said = print_new("sent (%s): %s", sending->answer.text, sending->title.text);
+    snprintf(sending->said, sizeof sending->said, "%s", said);
+    free(said);
+}
 
 // The newest that has ended among the rows of this request.
 static void find_sending(struct client *client, const struct control_request *request, struct sending *ret)
@@ -56,6 +71,7 @@ static void find_sending(struct client *client, const struct control_request *re
     if (line.size)
         snprintf(ret->said, sizeof ret->said, "%.*s", (int)line.size, (const char *)line.data);
     buffer_deinit(&line);
+    read_delivery(ret);
 }
 
 static json_t *sending_document(const struct sending *sending)
@@ -115,8 +131,7 @@ static void add_row(struct grid *grid, const struct listed *item, const struct s
 {
     const struct print_text at =
         local_time_short(zone_file_local().zone, last->at_ms / 60000 * 60000, clock_wall_ms());
-    const char *title = strstr(last->said, "): ");
-    const char *said = last->status == LEDGER_OK && title ? title + strlen("): ") : last->said;
+    const char *said = last->title.text[0] ? last->title.text : last->said;
     grid_add(grid, definition_channel_name(item->job));
     grid_add(grid, cut((const char *)item->to.data, TO_WIDTH).text);
     grid_add(grid, item->is_paused ? "nothing: paused" : item->hears.text);
@@ -215,12 +230,11 @@ static int send_test(const struct command_line *line, struct session *session)
                  &test);
     if (!test.status)
         return client_end(&session->client);
-    const char *answer = strchr(test.said, '(');
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:o}", "name", name, "test", sending_document(&test)));
     else if (test.status == LEDGER_OK)
-        print_line("sent a test to %s, from %s: %.*s", name, test.node,
-                   answer ? (int)strcspn(answer + 1, ")") : 2, answer ? answer + 1 : "ok");
+        print_line("sent a test to %s, from %s: %s", name, test.node,
+                   test.answer.text[0] ? test.answer.text : "ok");
     if (test.status == LEDGER_OK)
         return COMMAND_DONE;
     return print_failure(
@@ -331,17 +345,20 @@ static int read_destination(const struct command_line *line, struct destination 
     return fault ? print_failure("its destination: %s", fault) : destination_resolve(ret_destination);
 }
 
-// Its last line is read by find_sending: "sent (ANSWER): TITLE", or why not.
+// Sends the message and prints the line that read_delivery expects, or the error.
 static int deliver(const struct destination *destination, const struct letter *letter)
 {
     char answer[DELIVERY_ANSWER_ROOM];
-    if (!letter->title[0])
-        print_line("nothing to tell: what it was about is gone");
-    else if (delivery_send(destination, letter, answer))
-        print_line("sent (%s): %s", answer,
-                   destination->kind == DESTINATION_HEARTBEAT ? "a beat" : letter->title);
-    else
+    if (!letter->title[0]) {
+        print_line("nothing to send: the subject of the alert no longer exists");
+        return COMMAND_DONE;
+    }
+    if (!delivery_send(destination, letter, answer))
         return print_failure("%s", answer);
+    char *line = print_new("sent\t%s\t%s\n", answer,
+                           destination->kind == DESTINATION_HEARTBEAT ? "a heartbeat" : letter->title);
+    print_lines(bytes_of_text(line));
+    free(line);
     return COMMAND_DONE;
 }
 

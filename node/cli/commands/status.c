@@ -16,6 +16,7 @@
 #include "node/cli/output/wrap.h"
 #include "node/io/clock.h"
 #include "node/io/json/reply_json.h"
+#include "proto/reason.h"
 
 enum {
     RUN_COUNT_MAX = 2000, // that are looked at for the sum of a day
@@ -62,16 +63,16 @@ static void print_node(const struct control_status *status, uint64_t size_bytes)
                print_hex(&status->fleet, 8).text, (unsigned long long)status->authority_number);
     print_line("node      %s, katydid %s, up %s, %s%s", status->node_name, status->version,
                print_duration((int64_t)status->up_ms / 1000 * 1000).text,
-               status->takes_work ? "takes work" : "takes no work", status->drained ? " (drained)" : "");
+               status->takes_work ? "accepts work" : "accepts no work", status->drained ? " (drained)" : "");
     for (size_t i = 0; i < status->listen_count; i++)
-        print_line("%s  %s", i ? "        " : "reached ", status->listen[i]);
+        print_line("%s  %s", i ? "        " : "address ", status->listen[i]);
     print_line("members   %u alive, %u suspect, %u dead%s", status->members_alive, status->members_suspect,
-               status->members_dead, status->isolated ? "; isolated: no other node answers this one" : "");
+               status->members_dead, status->isolated ? "; isolated: no other node is reachable" : "");
     print_line("jobs      %u, %u paused, %u owned here; %u running, %u queued here", status->jobs,
                status->jobs_paused, status->jobs_owned, status->running, status->queued);
     print_line("clock     %s%s",
-               status->clock_trusted ? "trusted" : "not trusted, so no calendar job is owned here: ",
-               status->clock_reason);
+               status->clock_trusted ? "trusted" : "not trusted, so this node schedules no time-based jobs: ",
+               reason_text(status->clock_reason).text);
     print_line("storage   %s%s%s", STORAGE[status->storage], size_bytes ? ", " : "",
                size_bytes ? print_size(size_bytes).text : "");
     print_line("confined  %s", print_confined(status->confined));
@@ -124,11 +125,11 @@ static void ask_jobs(struct overview *overview)
 static void print_head(const struct control_status *status)
 {
     unsigned away = status->members_dead, all = status->members_alive + status->members_suspect + away;
-    char *text = print_new("%s  %s%s%s; %s%s; %s", status->fleet_name, print_count(all, "machine").text,
-                           away ? print_format(", %u away", away).text : "",
+    char *text = print_new("%s  %s%s%s; %s%s; %s", status->fleet_name, print_count(all, "node").text,
+                           away ? print_format(", %u offline", away).text : "",
                            status->drained ? ", this one drained" : "", print_count(status->jobs, "job").text,
                            status->jobs_paused ? print_format(", %u paused", status->jobs_paused).text : "",
-                           status->problem_count ? "this needs you:" : "all is well");
+                           status->problem_count ? "needs attention:" : "no problems");
     wrap_line("", text, 2);
     free(text);
 }
@@ -164,18 +165,15 @@ static bool print_wrong(struct overview *overview, const struct noted *job)
     return true;
 }
 
-// The agent tells of a job that went wrong in so many words (node/core/api/problems.c).
-static void print_problem(struct overview *overview, const char *problem)
+// Prints a finding; for a failed job, with the details of its last run.
+static void print_problem(struct overview *overview, const struct control_problem *finding)
 {
-    char start[NAME_JOB_ROOM + 32];
-    for (size_t i = 0; i < overview->wrong_count; i++) {
-        const struct noted *job = &overview->wrong[i];
-        snprintf(start, sizeof start, "job %s: %s;", name_short_job(job->name),
-                 ledger_status_text(job->status));
-        if (strncmp(problem, start, strlen(start)) == 0 && print_wrong(overview, job))
+    const bool is_failure = reason_code(finding->text) == REASON_FINDING_JOB_FAILED;
+    for (size_t i = 0; is_failure && i < overview->wrong_count; i++)
+        if (strcmp(overview->wrong[i].name, finding->subject) == 0 &&
+            print_wrong(overview, &overview->wrong[i]))
             return;
-    }
-    print_marked(problem);
+    print_marked(reason_text(finding->text).text);
 }
 
 struct day {
@@ -217,7 +215,7 @@ static void print_day(struct overview *overview)
             buffer_add_format(&text, "%s%llu %s", text.size ? ", " : "",
                               (unsigned long long)day.counts[status],
                               ledger_status_text((enum ledger_status)status));
-    buffer_add_format(&text, "%s%s", text.size ? "" : "nothing has ended",
+    buffer_add_format(&text, "%s%s", text.size ? "" : "no finished runs",
                       twice ? print_format("; %zu ran twice", twice).text : "");
     buffer_add_u8(&text, 0);
     // Of a busy fleet a shorter time is summed up.
@@ -246,9 +244,9 @@ static void print_overview(const struct control_status *status, const char *dire
     if (has_jobs)
         ask_jobs(&overview);
     print_head(status);
-    for (size_t i = 0; i < status->problem_count; i++) {
+    for (size_t i = 0; i < status->finding_count; i++) {
         fputs(i ? "" : "\n", stdout);
-        print_problem(&overview, status->problems[i]);
+        print_problem(&overview, &status->findings[i]);
     }
     if (has_jobs) {
         putchar('\n');

@@ -33,12 +33,12 @@
 struct why_upstream {
     bool is_found;
     char job[NAME_JOB_ROOM];
-    const char *wanted;        // what the job waits for
-    enum ledger_status status; // what it came to; open: nothing yet
+    enum definition_outcome wanted; // the outcome that triggers the job
+    enum ledger_status status;      // what it came to; open: nothing yet
     int64_t due_ms;
     int64_t ended_ms; // 0: it never started, or goes on
     char reason[160]; // "": none
-    char text[256];   // "upstream a ended failed at Sun 02:30:07 (exit 3)"
+    char text[256];   // "upstream job a failed at Sun 02:30:07 (exit 3)"
 };
 
 enum {
@@ -82,10 +82,9 @@ static int64_t why_upstream_came_ms(const struct why_upstream *upstream)
 static void look_at(struct client *client, const struct definition_trigger *trigger, const char *job,
                     int64_t at_ms, struct why_upstream *best)
 {
-    static const char *const WANTED[] = {"ok", "not ok", "in any way"};
     struct why_upstream last = find_run(client, job, at_ms);
     bool is_kept = last.is_found && (last.status == LEDGER_OPEN || !upstream_fits(trigger, last.status));
-    last.wanted = WANTED[trigger->outcome];
+    last.wanted = trigger->outcome;
     if (is_kept && (!best->is_found || why_upstream_came_ms(&last) > why_upstream_came_ms(best)))
         *best = last;
 }
@@ -110,26 +109,27 @@ static void describe_upstream(struct why_upstream *upstream, const struct zone_f
     int64_t at_ms = upstream->ended_ms ? upstream->ended_ms : upstream->due_ms;
     struct phrase phrase;
     phrase_init(&phrase, upstream->text, sizeof upstream->text);
-    phrase_add(&phrase, "upstream %s %s %s%s%s%s%s%s", name_short_job(upstream->job),
-               upstream->ended_ms                ? "ended"
-               : upstream->status == LEDGER_OPEN ? "is"
-                                                 : "was",
-               ledger_status_text(upstream->status), upstream->ended_ms ? " at " : ", due ",
+    phrase_add(&phrase, "upstream job %s %s%s%s%s%s%s", name_short_job(upstream->job),
+               print_outcome(upstream->status), upstream->ended_ms ? " at " : ", due ",
                local_time_exact(zone->zone, at_ms, clock_wall_ms()).text, reason[0] ? " (" : "", reason,
                reason[0] ? ")" : "");
 }
 
 static json_t *why_upstream_document(const struct why_upstream *upstream)
 {
+    static const char *const WANTED[] = {"ok", "not ok", "in any way"};
     if (!upstream->is_found)
         return json_null();
     return json_pack("{s:o, s:o, s:s, s:o, s:o, s:o}", "job", document_text(name_short_job(upstream->job)),
-                     "outcome", document_outcome(upstream->status), "wanted", upstream->wanted, "due",
+                     "outcome", document_outcome(upstream->status), "wanted", WANTED[upstream->wanted], "due",
                      document_time(upstream->due_ms), "ended", document_time(upstream->ended_ms), "reason",
                      document_text_or_null(upstream->reason));
 }
 
-// ---- the story ----
+static const char *const RUNS_WHEN[] = {"only if it succeeds", "only if it does not succeed",
+                                        "whenever it finishes"};
+
+// ---- the event log ----
 
 struct telling {
     struct zone_file zone;               // times are read and shown in it
@@ -151,21 +151,6 @@ struct telling {
     int64_t last_at_ms;
 };
 
-// Lines of the story are texts that nodes of any version wrote, so they are known by how they begin. Where a
-// due time came to no end of its own, who started and who took over is the very answer.
-static bool is_bookkeeping(const struct telling *telling, const char *what)
-{
-    static const char *const STARTS[] = {
-        "copies ",        "claimed attempt 1 ", "claimed it,",         "the queue goes by ",
-        "is reached at ", "took the job ",      "started, generation "};
-    enum ledger_status status = telling->why.status;
-    bool is_of_nodes = telling->why.is_due && (status == LEDGER_MISSED || status == LEDGER_LOST);
-    for (size_t i = 0; i < (is_of_nodes ? 1 : COUNT_OF(STARTS)); i++)
-        if (strncmp(what, STARTS[i], strlen(STARTS[i])) == 0)
-            return true;
-    return false;
-}
-
 static void take_story(struct telling *telling, const struct control_story *story)
 {
     const struct zone *zone = telling->zone.zone;
@@ -174,16 +159,14 @@ static void take_story(struct telling *telling, const struct control_story *stor
         json_array_append_new(telling->story, reply_json(&reply, NULL));
         return;
     }
-    if (!telling->is_all && is_bookkeeping(telling, story->what))
+    if (!telling->is_all && story->is_internal)
         return;
     bool is_other_day = telling->last_at_ms && !local_time_same_day(zone, story->at_ms, telling->last_at_ms);
     telling->last_at_ms = story->at_ms;
     grid_add_format(&telling->grid, "%.*s%s", is_other_day ? 15 : 0, local_time_long(zone, story->at_ms).text,
                     local_time_of_day(zone, story->at_ms).text);
     grid_add(&telling->grid, story->node);
-    char *what = local_time_in_text(zone, story->what, telling->now_ms);
-    grid_add(&telling->grid, what);
-    free(what);
+    grid_add(&telling->grid, local_time_reason(zone, story->what, telling->now_ms).text);
 }
 
 static bool has_calendar(const struct definition *definition)
@@ -195,10 +178,10 @@ static void print_times_around(const struct telling *telling, const char *asked)
 {
     const struct control_why *why = &telling->why;
     wrap_format(
-        "%s was not due %s (%s); before that: %s, after that: %s", name_short_job(why->job), asked,
+        "%s was not due %s (%s); previous due time: %s, next: %s", name_short_job(why->job), asked,
         telling->zone.name,
-        why->before_ms ? local_time_short(telling->zone.zone, why->before_ms, telling->now_ms).text : "never",
-        why->after_ms ? local_time_short(telling->zone.zone, why->after_ms, telling->now_ms).text : "never");
+        why->before_ms ? local_time_short(telling->zone.zone, why->before_ms, telling->now_ms).text : "none",
+        why->after_ms ? local_time_short(telling->zone.zone, why->after_ms, telling->now_ms).text : "none");
 }
 
 // The schedule has no due time at all on the node that was asked, and it says why.
@@ -206,7 +189,7 @@ static bool is_without_times(const struct telling *telling)
 {
     const struct control_why *why = &telling->why;
     return !why->is_due && !why->before_ms && !why->after_ms && has_calendar(telling->definition) &&
-           strcmp(why->reason, "it was not due then") != 0;
+           reason_code(why->reason) != REASON_WHY_NOT_DUE;
 }
 
 static void print_not_due(const struct telling *telling)
@@ -215,10 +198,10 @@ static void print_not_due(const struct telling *telling)
     struct buffer waits = {0};
     struct print_text asked = local_time_short(telling->zone.zone, telling->why.due_ms, telling->now_ms);
     if (telling->upstream.is_found) {
-        wrap_format("%s did not run: %s; %s runs after it ends %s", job, telling->upstream.text, job,
-                    telling->upstream.wanted);
+        wrap_format("%s did not run: %s; %s runs %s", job, telling->upstream.text, job,
+                    RUNS_WHEN[telling->upstream.wanted]);
     } else if (is_without_times(telling)) {
-        wrap_format("nobody here can tell when %s is due", job);
+        wrap_format("this node cannot compute when %s is due", job);
     } else if (has_calendar(telling->definition)) {
         print_times_around(telling, asked.text);
     } else {
@@ -226,7 +209,7 @@ static void print_not_due(const struct telling *telling)
             telling->definition,
             &(struct job_text_reader){telling->zone.zone, telling->zone.name, telling->now_ms, false},
             &waits);
-        wrap_format("%s was not due %s (%s); it has no times of its own: %s", job, asked.text,
+        wrap_format("%s was not due %s (%s); it has no time-based schedule: %s", job, asked.text,
                     telling->zone.name, (const char *)waits.data);
     }
     buffer_deinit(&waits);
@@ -241,17 +224,16 @@ static void print_head(const struct telling *telling)
         terminal_has_colour(stdout) ? terminal_colour_of(why->status) : TERMINAL_PLAIN;
     printf("%s%s%s", terminal_start(colour), ledger_status_text(why->status), terminal_reset(colour));
     bool is_handed = why->node[0] && why->owner[0] && strcmp(why->node, why->owner) != 0;
-    char *reason = local_time_in_text(telling->zone.zone, why->reason, telling->now_ms);
+    const struct reason_text reason = local_time_reason(telling->zone.zone, why->reason, telling->now_ms);
     char *text =
-        print_new("%s%s%s%s%s%s  (%s, due %s%s%s%s%s)", reason[0] ? ": " : "", reason,
-                  why->node[0] ? ", on " : "", why->node, is_handed ? " for its owner " : "",
+        print_new("%s%s%s%s%s%s  (%s, due %s%s%s%s%s)", reason.text[0] ? ": " : "", reason.text,
+                  why->node[0] ? ", on " : "", why->node, is_handed ? ", dispatched by " : "",
                   is_handed ? why->owner : "", name_short_job(why->job), due.text, is_utc ? "" : ", ",
                   is_utc ? "" : telling->zone.name, why->trigger_text[0] ? " by " : "", why->trigger_text);
     wrap_print(text, (struct wrap){strlen(ledger_status_text(why->status)), 2, terminal_columns(stdout)},
                stdout);
     putchar('\n');
     free(text);
-    free(reason);
     if (telling->last_line.text[0])
         wrap_line("  > ", telling->last_line.text, 4);
 }
@@ -265,11 +247,11 @@ static void print_screen(const struct telling *telling)
         print_head(telling);
     else
         print_not_due(telling);
-    if (!why->is_due && strcmp(why->reason, "it was not due then") != 0)
-        wrap_format("%s", why->reason);
+    if (!why->is_due && reason_code(why->reason) != REASON_WHY_NOT_DUE)
+        wrap_format("%s", local_time_reason(telling->zone.zone, why->reason, telling->now_ms).text);
     if (why->is_due && telling->upstream.is_found)
-        wrap_format("since then: %s; %s runs after it ends %s", telling->upstream.text,
-                    name_short_job(why->job), telling->upstream.wanted);
+        wrap_format("since then: %s; %s runs %s", telling->upstream.text, name_short_job(why->job),
+                    RUNS_WHEN[telling->upstream.wanted]);
     part_rows_print(&telling->parts);
     if (telling->parts.count)
         putchar('\n');
@@ -318,7 +300,7 @@ static void find_turn(const struct client *client, struct telling *telling)
 static int tell(struct client *client, const struct control_request *request, struct telling *telling)
 {
     const struct print_text heading = print_format("TIME (%s)", zone_file_city(&telling->zone));
-    const char *const headings[] = {heading.text, "NODE", "WHAT"};
+    const char *const headings[] = {heading.text, "NODE", "EVENT"};
     struct control_reply reply;
     grid_init(&telling->grid, headings, COUNT_OF(headings));
     client_send(client, request);

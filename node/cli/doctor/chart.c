@@ -5,20 +5,17 @@
 
 #include "crdt/stamp.h"
 #include "node/cli/agent/last_run.h"
-#include "node/cli/job/wording.h"
 #include "node/core/calendar/instant.h"
 
-// What only the owner of a job knows of it, `status` has asked for.
+// Returns the job's problem as this node sees it, or else the one that its owner reported to `status`.
 static const char *problem_of(struct checkup *checkup, const struct job_view *view)
 {
-    char start[NAME_JOB_ROOM + 32];
-    const int size = snprintf(start, sizeof start, "job %s: ", name_short_job(view->job));
     for (size_t i = 0; !view->row->problem[0] && i < checkup->problem_count; i++) {
-        const char *problem = checkup->problems[i];
-        if (wording_begins(problem, start) && wording_begins(problem + size, "another node says: "))
-            return problem + size;
+        const struct control_problem *finding = &checkup->problems[i];
+        if (strcmp(finding->subject, view->job) == 0 && reason_find(finding->text, REASON_FINDING_REPORTED))
+            return checkup_keep(checkup, reason_string(finding->text, "problem").text);
     }
-    return view->row->problem;
+    return checkup_keep(checkup, view->row->problem);
 }
 
 // A job that has other ways to become due waits for nobody; a pattern that fits many jobs is such a way.
@@ -41,7 +38,7 @@ void chart_init(struct chart *chart, struct checkup *checkup, const struct job_v
     *chart = (struct chart){
         .job = job,
         .name = name_short_job(job),
-        .problem = checkup_keep_sentence(checkup, problem_of(checkup, view)),
+        .problem = problem_of(checkup, view),
         .when = checkup_keep(checkup, view->row->when),
         .is_paused = view->row->paused,
         .is_wrong = last_run_is_wrong(view->row) && !view->row->paused,
@@ -92,10 +89,10 @@ void chart_ask_rows(struct chart *chart, struct checkup *checkup)
     if (!checkup->job || oldest_ms <= checkup->since_ms)
         return;
     if (count == CHART_ROW_COUNT_MAX)
-        report_unseen(&checkup->report, "runs before %s (only the last %zu are read)",
+        report_unseen(&checkup->report, "runs before %s (only the last %zu are checked)",
                       checkup_time(checkup, oldest_ms).text, count);
     else if (count >= chart->keep_runs)
-        report_unseen(&checkup->report, "any runs before %s (the job keeps its last %u, with their logs)",
+        report_unseen(&checkup->report, "runs before %s (the job keeps only its last %u runs and their logs)",
                       checkup_time(checkup, oldest_ms).text, chart->keep_runs);
 }
 

@@ -51,6 +51,11 @@ const char *checkup_keep_sentence(struct checkup *checkup, const char *text)
     return kept;
 }
 
+struct reason_text checkup_text(const struct checkup *checkup, const char *reason)
+{
+    return local_time_reason(checkup->zone.zone, reason, checkup->now_ms);
+}
+
 struct print_text checkup_time(const struct checkup *checkup, int64_t at_ms)
 {
     return local_time_short(checkup->zone.zone, at_ms / 1000 * 1000, checkup->now_ms);
@@ -121,7 +126,6 @@ void checkup_tell_unreachable(struct checkup *checkup)
         buffer_add_format(&names, " and %zu more", count - CHECKUP_NAMED_MAX);
     buffer_add_u8(&names, 0);
     if (count)
-        report_unseen(&checkup->report, "runs and logs on %s, which could not be asked",
-                      (const char *)names.data);
+        report_unseen(&checkup->report, "runs and logs on %s (unreachable)", (const char *)names.data);
     buffer_deinit(&names);
 }

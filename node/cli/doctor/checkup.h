@@ -22,11 +22,11 @@ struct checkup {
     const char *job;       // "namespace/name" of the one that was asked about; NULL: all
     struct zone_file zone; // in which times are shown: this machine's
     int64_t since_ms, now_ms;
-    uint64_t until_ms;                        // by clock_now_ms()
-    bool is_mute;                             // the agent has let CHECKUP_SILENCE_MS pass
-    struct arena arena;                       // texts that are kept until the end
-    const char *fleet;                        // its name
-    const char *problems[PROBLEMS_COUNT_MAX]; // as `status` has them
+    uint64_t until_ms;                                   // by clock_now_ms()
+    bool is_mute;                                        // the agent has let CHECKUP_SILENCE_MS pass
+    struct arena arena;                                  // texts that are kept until the end
+    const char *fleet;                                   // its name
+    struct control_problem problems[PROBLEMS_COUNT_MAX]; // the findings of `status`
     size_t problem_count;
     struct control_member *members; // owned; of what they point to name, address and version are kept
     size_t member_count, member_capacity;
@@ -50,6 +50,8 @@ void checkup_tell_unreachable(struct checkup *checkup);                // in the
 const char *checkup_keep(struct checkup *checkup, const char *text);
 // The same of a sentence of the agent, with its instants as people read them.
 const char *checkup_keep_sentence(struct checkup *checkup, const char *text);
+struct reason_text checkup_text(const struct checkup *checkup,
+                                const char *reason);                          // renders it in local time
 struct print_text checkup_time(const struct checkup *checkup, int64_t at_ms); // "Sun 02:30"
 
 #endif

@@ -81,7 +81,7 @@ static struct print_text describe_where(const struct chart *chart, const struct 
     if (also && well)
         return print_format(" on %s and %s, not on %s", node, also, well);
     if (also)
-        return print_format(" wherever it ran (%s, %s)", node, also);
+        return print_format(" on every node it ran on (%s, %s)", node, also);
     if (well)
         return print_format(" only on %s (ok on %s)", node, well);
     return print_format("%s%s", node[0] ? " on " : "", node);
@@ -94,11 +94,11 @@ static struct print_text describe_change(const struct checkup *checkup, const st
     const int64_t first_ms = MAX_OF(failures->first->started_ms, failures->first->due_ms);
     const struct print_text changed = checkup_time(checkup, chart->changed_ms);
     if (chart->changed_ms > MAX_OF(failures->newest->started_ms, failures->newest->due_ms))
-        return print_format("; it was changed since, and has not run yet");
+        return print_format("; the job has been changed and has not run since");
     if (good && good->started_ms < chart->changed_ms && chart->changed_ms <= first_ms)
-        return print_format("; that began with version %llu, of %s", (unsigned long long)chart->version,
-                            changed.text);
-    return print_format("%s", good || failures->row_count == 1 ? "" : "; no run on record went well");
+        return print_format("; the failures began with version %llu, saved %s",
+                            (unsigned long long)chart->version, changed.text);
+    return print_format("%s", good || failures->row_count == 1 ? "" : "; no recorded run succeeded");
 }
 
 // What the shell means by its numbers.
@@ -112,7 +112,7 @@ static const char *gloss(const struct control_run *row)
 static struct print_text describe_how(const struct control_run *row)
 {
     if (row->status == LEDGER_TIMEOUT && wording_begins(row->reason, "time limit"))
-        return print_format("it was ended by its time limit, after %s",
+        return print_format("it hit its time limit after %s",
                             print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text);
     const char *status =
         row->status == LEDGER_FAILED && row->reason[0] ? "" : ledger_status_text(row->status);
@@ -146,7 +146,7 @@ static void tell_cancelled(struct checkup *checkup, const struct chart *chart)
                "%s was cancelled %sat %s%s", chart->name,
                count > 1 ? print_format("%zu times, last ", count).text : "",
                checkup_time(checkup, newest->due_ms).text,
-               chart->replaces ? ": with `--busy replace` the next due time ends a run that goes on" : "");
+               chart->replaces ? ": with `--busy replace` each new run cancels the previous one" : "");
     chart_advise_why(chart, checkup, newest);
 }
 
@@ -174,7 +174,7 @@ void fail_check_job(struct checkup *checkup, const struct chart *chart)
     report_add(&checkup->report, &finding, "%s failed %s,%s: %s%s", chart->name, when.text,
                describe_where(chart, &failures).text, describe_how(row).text,
                still_fails                       ? describe_change(checkup, chart, &failures).text
-               : chart->last_status == LEDGER_OK ? "; it is well again"
+               : chart->last_status == LEDGER_OK ? "; it has since recovered"
                                                  : "");
     advise(checkup, chart, row);
 }

@@ -76,7 +76,7 @@ static void tell_pause(struct checkup *checkup, const struct trust *trust, const
     bool is_open = !checkup->is_mute &&
                    job_view_open_or_none(&checkup->client, trust, chart->job, &view) == COMMAND_DONE;
     report_add(&checkup->report, &(struct report_finding){.kind = "not_fired", .job = chart->job},
-               "%s does not fire: it is paused%s", chart->name,
+               "%s will not run: it is paused%s", chart->name,
                is_open ? describe_pause(checkup, trust, &view).text : "");
     report_command(&checkup->report, "katydid resume %s", chart->name);
     job_view_close(&view);
@@ -90,27 +90,27 @@ static void tell_standing(struct checkup *checkup, const struct trust *trust, co
     if (chart->is_paused && !finding.needs_person) {
         tell_pause(checkup, trust, chart);
     } else if (chart->problem[0]) {
-        report_add(&checkup->report, &finding, "%s %s not %sfire: %s", chart->name,
+        report_add(&checkup->report, &finding, "%s%s %s: %s", chart->name,
                    chart->alike_count
-                       ? print_format("and %s do", print_count(chart->alike_count, "more job").text).text
-                       : "does",
-                   is_overrun(chart->problem) ? "always " : "", chart->problem);
+                       ? print_format(" and %s", print_count(chart->alike_count, "more job").text).text
+                       : "",
+                   is_overrun(chart->problem) ? "hit a rate limit" : "will not run",
+                   checkup_text(checkup, chart->problem).text);
         advise_problem(checkup, chart);
     } else if (chart->missing) {
-        report_add(&checkup->report, &finding, "%s does not fire: it runs after %s, and there is no such job",
+        report_add(&checkup->report, &finding, "%s will not run: it depends on %s, which does not exist",
                    chart->name, chart->missing);
         report_command(&checkup->report, "katydid edit %s", chart->name);
     } else if (blocker) {
-        report_add(&checkup->report, &finding, "%s did not fire: it runs after %s ends ok, and that %s",
-                   chart->name, blocker->name,
-                   blocker->is_wrong
-                       ? print_format("ended as %s at %s", ledger_status_text(blocker->last_status),
-                                      checkup_time(checkup, blocker->last_due_ms).text)
-                             .text
-                       : "does not fire either");
+        report_add(&checkup->report, &finding, "%s did not run: it depends on %s, which %s", chart->name,
+                   blocker->name,
+                   blocker->is_wrong ? print_format("%s at %s", print_outcome(blocker->last_status),
+                                                    checkup_time(checkup, blocker->last_due_ms).text)
+                                           .text
+                                     : "is not running either");
         report_command(&checkup->report, "katydid doctor %s", blocker->name);
     } else if (chart->resting) {
-        report_add(&checkup->report, &finding, "%s does not fire: it runs after %s, and that is paused",
+        report_add(&checkup->report, &finding, "%s will not run: it depends on %s, which is paused",
                    chart->name, chart->resting->name);
         report_command(&checkup->report, "katydid doctor %s", chart->resting->name);
     }
@@ -152,8 +152,8 @@ static struct print_text explain_busy(const struct checkup *checkup, const struc
 {
     const bool goes_on = running->status == LEDGER_OPEN;
     const int64_t span_ms = (goes_on ? checkup->now_ms : running->ended_ms) - running->started_ms;
-    return print_format("busy: its run of %s %s %s", checkup_time(checkup, running->due_ms).text,
-                        goes_on ? "has been going on for" : "took", print_duration(MAX_OF(span_ms, 0)).text);
+    return print_format("the previous run (due %s) %s %s", checkup_time(checkup, running->due_ms).text,
+                        goes_on ? "has been running for" : "took", print_duration(MAX_OF(span_ms, 0)).text);
 }
 
 // "": its reason says it best.
@@ -163,9 +163,9 @@ static struct print_text explain(const struct chart *chart, const struct control
     const char *given_up = strstr(row->reason, " had claimed it and gave it up");
     struct print_text text = {""};
     if (hindrance == ALL_OFF)
-        text = print_format("every node that may run it was off, and it was too late to catch up");
+        text = print_format("all eligible nodes were offline until it was too late to catch up");
     else if (given_up)
-        text = print_format("the agent of %.*s was down or stood still until it was too late",
+        text = print_format("the agent of %.*s was down or suspended until it was too late",
                             (int)(given_up - row->reason), row->reason);
     else if (hindrance == DENIED && row->node[0])
         text = print_format("on %s, %s", row->node, row->reason);
@@ -186,7 +186,7 @@ static void tell_tally(struct checkup *checkup, const struct chart *chart, enum 
                                                            chart->last_status == row->status &&
                                                            row->last_due_ms >= chart->last_due_ms};
     const struct print_text cause = running ? explain_busy(checkup, running) : explain(chart, row, hindrance);
-    report_add(&checkup->report, &finding, "%s did not fire %sat %s: %s", chart->name,
+    report_add(&checkup->report, &finding, "%s did not run %sat %s: %s", chart->name,
                tally.count > 1 ? print_format("%llu times, last ", (unsigned long long)tally.count).text : "",
                checkup_time(checkup, row->last_due_ms).text, cause.text[0] ? cause.text : row->reason);
     if (running && running->status == LEDGER_OPEN && !running->part_count)

@@ -51,17 +51,18 @@ void host_check_absent(struct checkup *checkup)
     const struct manager *service = find_service(checkup);
     struct report *report = &checkup->report;
     if (service) {
-        report_add(report, &AGENT, "the agent does not run, so no job starts on this machine; `%s` says why",
+        report_add(report, &AGENT,
+                   "the agent is not running, so no jobs start on this node; see `%s` for the cause",
                    service->log);
         report_command(report, "%s", service->start);
     } else {
-        report_add(report, &AGENT, "the agent does not run, so no job starts on this machine");
+        report_add(report, &AGENT, "the agent is not running, so no jobs start on this node");
         report_command(report, "katydid agent");
     }
     if (!is_port_taken(SOCK_STREAM) && !is_port_taken(SOCK_DGRAM))
         return;
     report_add(report, &(struct report_finding){.kind = "port"},
-               "another program has port %d, which the agent takes unless it is given --listen",
+               "another program is using port %d, the agent's default; free it or use --listen",
                OPTION_PORT_DEFAULT);
     report_command(report, "ss -lntup sport = :%d", OPTION_PORT_DEFAULT);
 }
@@ -105,7 +106,7 @@ bool host_check_stopped(struct checkup *checkup)
     if (!stopped.text[0])
         return false;
     report_add(&checkup->report, &AGENT,
-               "the agent was stopped by a signal, as by Ctrl-Z, so no job starts on this machine");
+               "the agent was stopped by a signal (such as Ctrl-Z), so no jobs start on this node");
     report_command(&checkup->report, "kill -CONT%s", stopped.text);
     return true;
 }
@@ -117,11 +118,11 @@ void host_check_mute(struct checkup *checkup)
     const long runner = find_runner(checkup);
     if (checkup->is_mute || !said[0])
         report_add(&checkup->report, &AGENT,
-                   "the agent runs but has not answered for %s: it hangs, perhaps on its disk, or the "
+                   "the agent is running but has not responded for %s: it may be stuck on disk I/O, or the "
                    "machine is overloaded",
                    print_duration(CHECKUP_SILENCE_MS).text);
     else
-        report_add(&checkup->report, &AGENT, "the agent runs but tells nothing: %s", said);
+        report_add(&checkup->report, &AGENT, "the agent is running but returned an error: %s", said);
     if (service)
         report_command(&checkup->report, "%s", service->log);
     else
@@ -145,22 +146,22 @@ void host_check_disk(struct checkup *checkup)
 {
     struct statvfs disk;
     if (statvfs(store_path(checkup), &disk) != 0 || !disk.f_blocks) {
-        report_unseen(&checkup->report, "room on the disk");
+        report_unseen(&checkup->report, "free disk space");
         return;
     }
     const uint64_t room_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
     const struct report_finding finding = {.kind = "disk", .needs_person = true};
     if (disk.f_flag & ST_RDONLY) {
         report_add(&checkup->report, &finding,
-                   "the disk of this node is read-only; the kernel makes it so after errors");
+                   "the disk of this node is read-only; the kernel may have remounted it after I/O errors");
         report_command(&checkup->report, "dmesg");
     } else if (room_bytes < ROOM_BYTES_MIN && disk.f_bavail < disk.f_blocks / ROOM_SHARE_MIN) {
         report_add(&checkup->report, &finding,
-                   "the disk of this node has %s left; when it is full, the node takes no work",
-                   room_bytes ? print_format("only %s", print_size(room_bytes).text).text : "no room");
+                   "the disk of this node has %s left; a node with a full disk accepts no work",
+                   room_bytes ? print_format("only %s", print_size(room_bytes).text).text : "no space");
         host_check_advise_disk(checkup);
     } else {
-        report_well(&checkup->report, "disk here (%s free)", print_size(room_bytes).text);
+        report_well(&checkup->report, "local disk (%s free)", print_size(room_bytes).text);
     }
 }
 
@@ -175,7 +176,7 @@ void host_check_boot(struct checkup *checkup)
         report_command(&checkup->report, "%s", service->enable);
     } else if (manager_find_running() && geteuid() == 0) {
         report_add(&checkup->report, &finding,
-                   "no service starts this agent at boot; end it if it runs by hand, and then:");
+                   "no service starts this agent at boot; stop it if you started it manually, then run:");
         report_command(&checkup->report, "katydid service install");
     } else {
         report_unseen(&checkup->report, "whether the agent starts at boot");

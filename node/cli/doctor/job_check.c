@@ -113,7 +113,8 @@ static void screen_runs(struct ward *ward, bool failed)
                                  chart_late_ms(row, checkup->now_ms) >= CHART_LATE_MS ||
                                  (!row->part_count && row->output_bytes > chart->output_limit_bytes);
         if (!row->is_part && ++count == RUN_COUNT_MAX)
-            report_unseen(&checkup->report, "%s before %s (too many runs; `katydid doctor JOB` goes further)",
+            report_unseen(&checkup->report,
+                          "%s before %s (too many runs; `katydid doctor JOB` looks further back)",
                           failed ? "failures" : "late starts", checkup_time(checkup, row->due_ms).text);
     }
 }
@@ -137,8 +138,8 @@ static void tell_wrong(struct checkup *checkup, const struct chart *chart)
     const char *kind = chart_has_failed(chart->last_status) ? "failed" : "not_fired";
     report_add(&checkup->report,
                &(struct report_finding){.kind = kind, .needs_person = true, .job = chart->job},
-               "%s ended as %s at %s", chart->name, ledger_status_text(chart->last_status),
-               checkup_time(checkup, chart->last_due_ms).text);
+               "the last run of %s, due %s, %s", chart->name, checkup_time(checkup, chart->last_due_ms).text,
+               print_outcome(chart->last_status));
     report_command(&checkup->report, "katydid why %s", chart->name);
 }
 
@@ -153,14 +154,16 @@ static void tell_doubles(struct checkup *checkup, const struct chart *chart)
             newest = row;
     if (newest) {
         report_add(&checkup->report, &finding,
-                   "%s ran more than once for %s, last for %s: nodes that do not hear each other each run it",
+                   "%s ran more than once for %s, most recently for %s: during a network partition each side "
+                   "runs the job",
                    chart->name, print_count(count, "due time").text,
                    checkup_time(checkup, newest->due_ms).text);
         report_command(&checkup->report, "katydid runs %s --duplicates", chart->name);
     }
     if (chart->has_conflict) {
         report_add(&checkup->report, &finding,
-                   "%s was changed in two places at once, and only one of the changes holds", chart->name);
+                   "%s was changed on two nodes concurrently; only one of the changes is in effect",
+                   chart->name);
         report_command(&checkup->report, "katydid show %s", chart->name);
     }
 }
@@ -205,11 +208,11 @@ static void tell_rest(struct checkup *checkup, const struct rest *rest)
         return;
     const struct report_finding finding = {.kind = "more", .needs_person = rest->needy_count > 0};
     if (rest->needy_count) {
-        report_add(&checkup->report, &finding, "and %s failed or cannot fire, like %s",
+        report_add(&checkup->report, &finding, "and %s failed or cannot run, such as %s",
                    print_count(rest->needy_count, "more job").text, rest->first->name);
         report_command(&checkup->report, "katydid jobs");
     } else {
-        report_add(&checkup->report, &finding, "and %s had some trouble, or a pause",
+        report_add(&checkup->report, &finding, "and %s with a past problem or a pause",
                    print_count(rest->count, "more job").text);
         report_command(&checkup->report, "katydid doctor %s", rest->first->name);
     }
@@ -245,12 +248,12 @@ static void tell_not_due(struct checkup *checkup, const struct chart *chart)
 {
     struct print_text last = {""}, next = {""};
     if (chart->row_count)
-        last = print_format("; it last was %s", checkup_time(checkup, chart->rows[0].last_due_ms).text);
+        last = print_format("; last due %s", checkup_time(checkup, chart->rows[0].last_due_ms).text);
     if (chart->next_ms)
-        next = print_format("; it next is %s", checkup_time(checkup, chart->next_ms).text);
+        next = print_format("; next due %s", checkup_time(checkup, chart->next_ms).text);
     report_add(&checkup->report, &(struct report_finding){.kind = "not_fired", .job = chart->job},
-               "%s did not fire, for it was not due in that time (when: %s)%s%s", chart->name, chart->when,
-               last.text, next.text);
+               "%s did not run because it was not due in that period (schedule: %s)%s%s", chart->name,
+               chart->when, last.text, next.text);
     report_command(&checkup->report, "katydid show %s", chart->name);
 }
 

@@ -11,23 +11,24 @@ enum {
     SLACK_MS = 1000,              // between what made way for a run and its start
 };
 
-// What a line of the story says of a late start; the earlier row is the deeper cause.
+// The event-log entries that explain a late start, root causes first.
 static const struct {
-    const char *words;
-    bool is_of_its_node; // counts only where the node that ran it wrote it
+    enum reason_code code;
+    bool is_of_its_node; // counts only if the node that ran the job wrote the entry
     const char *before,
-        *after; // the node that wrote the line; NULL: `before`, then the line from its colon on
+        *after; // around the name of the node that wrote it; NULL: the condition follows `before`
 } CAUSES[] = {
-    {"waits for up to ", false, "it waited for a condition", NULL},
-    {"the clock was set ", true, "the clock of ", " was set in between"},
-    {"was stopped or asleep ", true, "", " was asleep or stopped, and caught up when it woke"},
-    {"started, generation ", true, "the agent of ", " did not run, and caught up when it was back"},
-    {" died after claiming ", false, "its node died, and ", " had to take over"},
-    {"the clock is trusted", true, "", " had to wait until it could trust its clock"},
-    {"took the job over", false, "its owner was away, and ", " had to take over"},
-    {"lost sight of ", true, "a node had just gone, and ", " had to take over"},
-    {"caught up: ", false, "no node could start it in time, and ", " caught up"},
-    {" will follow attempt ", false, "an attempt before it went wrong, and ", " tried again"},
+    {REASON_LOG_CONDITION_WAIT, false, "it waited for a condition: ", NULL},
+    {REASON_LOG_CLOCK_SET_FORWARD, true, "the clock of ", " was set forward"},
+    {REASON_LOG_CLOCK_SET_BACK, true, "the clock of ", " was set back"},
+    {REASON_LOG_SLEPT, true, "", " was asleep or stopped, and caught up when it woke"},
+    {REASON_LOG_AGENT_STARTED, true, "the agent of ", " was not running, and caught up when it started"},
+    {REASON_LOG_EXECUTOR_DIED, false, "its node died, and ", " had to take over"},
+    {REASON_LOG_CLOCK_TRUSTED, true, "", " had to wait until it could trust its clock"},
+    {REASON_LOG_TOOK_OVER, false, "its owner was offline, and ", " had to take over"},
+    {REASON_LOG_FIRST_OWNER, false, "it had no owner yet, and ", " had to take over"},
+    {REASON_LOG_CAUGHT_UP, false, "no node could start it in time, and ", " caught up"},
+    {REASON_LOG_RETRY, false, "an earlier attempt failed, and ", " retried"},
 };
 
 struct cause {
@@ -38,13 +39,13 @@ struct cause {
 static void weigh_line(const struct control_run *row, const struct control_story *line, struct cause *best)
 {
     for (size_t i = 0; i < best->rank; i++) {
-        const char *colon = strchr(line->what, ':');
-        if (!strstr(line->what, CAUSES[i].words) ||
+        if (reason_code(line->what) != CAUSES[i].code ||
             (CAUSES[i].is_of_its_node && strcmp(line->node, row->node) != 0))
             continue;
+        const struct reason_text condition = reason_text(reason_string(line->what, "condition").text);
         *best = (struct cause){i, CAUSES[i].after
                                       ? print_format("%s%s%s", CAUSES[i].before, line->node, CAUSES[i].after)
-                                      : print_format("%s%s", CAUSES[i].before, colon ? colon : "")};
+                                      : print_format("%s%s", CAUSES[i].before, condition.text)};
     }
 }
 
@@ -90,7 +91,7 @@ static struct print_text find_cause(struct checkup *checkup, const struct chart 
 {
     struct cause best = {.rank = COUNT_OF(CAUSES)};
     if (follows_its_own_run(chart, row))
-        return print_format("it waited for its own run before to end");
+        return print_format("it waited for its previous run to finish");
     read_story(checkup, row, row->due_ms, &best);
     if (row->started_ms > row->due_ms + STORY_AROUND_MS)
         read_story(checkup, row, row->started_ms, &best);
@@ -98,10 +99,10 @@ static struct print_text find_cause(struct checkup *checkup, const struct chart 
         return best.text;
     const char *gone = find_gone(checkup, row);
     if (gone)
-        return print_format("%s had just gone, and %s had to take over", gone, row->node);
+        return print_format("%s had just gone offline, and %s had to take over", gone, row->node);
     if (row->attempt > 1)
-        return print_format("that was attempt %u; those before went wrong", row->attempt);
-    return print_format("nothing on record held it up; perhaps the machine was overloaded");
+        return print_format("this was attempt %u; the earlier attempts failed", row->attempt);
+    return print_format("no cause was recorded; the machine may have been overloaded");
 }
 
 // The reason of a run ends with what it waited for (node/core/schedule/admission.h).
@@ -113,7 +114,7 @@ static void tell_queued(struct checkup *checkup, const struct chart *chart, cons
     if (waited && strstr(waited, " for group "))
         report_add(&checkup->report, &finding, "%s: it %s", head, waited);
     else
-        report_add(&checkup->report, &finding, "%s: %s had no room%s%s", head, row->node,
+        report_add(&checkup->report, &finding, "%s: %s was at capacity%s%s", head, row->node,
                    waited ? "; it " : "", waited ? waited : "");
     report_command(&checkup->report, "katydid timeline --since %lldm",
                    (long long)((checkup->now_ms - row->due_ms) / 60000 + 1));
@@ -126,9 +127,9 @@ static void tell_late(struct checkup *checkup, const struct chart *chart, const 
     const struct print_text span = print_duration((late_ms + 500) / 1000 * 1000),
                             due = checkup_time(checkup, row->due_ms);
     char *head = !row->started_ms ? print_new("%s is %s late at %s", chart->name, span.text, due.text)
-                 : count > 1      ? print_new("%s was late %zu times, most by %s at %s", chart->name, count,
-                                              span.text, due.text)
-                                  : print_new("%s was %s late at %s", chart->name, span.text, due.text);
+                 : count > 1 ? print_new("%s was late %zu times, by up to %s (at %s)", chart->name, count,
+                                         span.text, due.text)
+                             : print_new("%s was %s late at %s", chart->name, span.text, due.text);
     if ((int64_t)row->usage.waited_ms * 2 >= late_ms) {
         tell_queued(checkup, chart, row, head);
     } else {
@@ -144,8 +145,8 @@ static void tell_late(struct checkup *checkup, const struct chart *chart, const 
 static void tell_unheard(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
 {
     report_add(&checkup->report, &(struct report_finding){.kind = "late", .job = chart->job},
-               "%s may not have started at %s: it was given to %s, which has been away since", chart->name,
-               checkup_time(checkup, row->due_ms).text, row->node);
+               "%s may not have started at %s: it was assigned to %s, which has been offline since",
+               chart->name, checkup_time(checkup, row->due_ms).text, row->node);
     chart_advise_why(chart, checkup, row);
 }
 
@@ -155,7 +156,7 @@ static void tell_waiting(struct checkup *checkup, const struct chart *chart)
     const struct report_finding finding = {
         .kind = "late", .job = chart->job, .needs_person = turn->waited_ms >= PROBLEMS_WAIT_MS};
     report_add(&checkup->report, &finding, "%s is late on %s%s: %s", chart->name, turn->node,
-               turn->group[0] ? "" : ", which has no room", turn_sentence(turn, checkup->now_ms).text);
+               turn->group[0] ? "" : ", which is at capacity", turn_sentence(turn, checkup->now_ms).text);
     report_command(&checkup->report, "katydid queue");
 }
 
@@ -165,7 +166,7 @@ static void tell_jitter(struct checkup *checkup, const struct chart *chart)
     if (!checkup->job || !chart->row_count || !chart->rows[0].jitter_ms)
         return;
     report_add(&checkup->report, &(struct report_finding){.kind = "late", .job = chart->job},
-               "%s starts %s after it is due, as its jitter asks", chart->name,
+               "%s starts %s after its due time because of its jitter setting", chart->name,
                print_duration((int64_t)chart->rows[0].jitter_ms).text);
     report_command(&checkup->report, "katydid show %s", chart->name);
 }

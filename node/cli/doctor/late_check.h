@@ -1,7 +1,7 @@
 // late_check.h - was a job late, and by what?
 //
-// The worst of its starts is explained: by what the run noted of its own waiting, else by the story that
-// nodes wrote between its due time and its start. Those lines are known by their words, as `why` knows them.
+// Explains the job's most delayed start by the time its run spent queued, or else by the event-log entries
+// between its due time and its start.
 #ifndef NODE_CLI_DOCTOR_LATE_CHECK_H
 #define NODE_CLI_DOCTOR_LATE_CHECK_H
 

@@ -49,10 +49,11 @@ static void tell_limit(struct checkup *checkup, const struct chart *chart, const
     uint64_t mebibytes = 1;
     while (mebibytes * MEBIBYTE < row->output_bytes && mebibytes < LIMIT_MEBIBYTES_MAX)
         mebibytes *= 2;
-    report_add(&checkup->report, &(struct report_finding){.kind = "log", .job = chart->job},
-               "the log of %s at %s lacks its middle: the run wrote %s, and its output limit keeps %s",
-               chart->name, checkup_time(checkup, row->due_ms).text, print_size(row->output_bytes).text,
-               print_size(chart->output_limit_bytes).text);
+    report_add(
+        &checkup->report, &(struct report_finding){.kind = "log", .job = chart->job},
+        "the log of %s at %s was truncated in the middle: the run wrote %s, and the output limit is %s",
+        chart->name, checkup_time(checkup, row->due_ms).text, print_size(row->output_bytes).text,
+        print_size(chart->output_limit_bytes).text);
     report_command(&checkup->report, "katydid set %s --output-limit %lluM", chart->name,
                    (unsigned long long)mebibytes);
 }
@@ -72,13 +73,16 @@ static void check_bytes(struct checkup *checkup, const struct chart *chart, cons
         print_format("has %s of %s", print_size(reading.kept_bytes).text, print_size(row->output_bytes).text);
     if (reading.kept_bytes >= row->output_bytes || checkup->is_mute)
         return;
-    char *why = reading.unreachable[0] ? print_new("%s: the rest may be on %s, which could not be asked",
-                                                   has.text, reading.unreachable)
-                : !reading.kept_bytes  ? print_new("is gone: it was dropped to make room for newer output")
-                : row->started_ms < chart->changed_ms
-                    ? print_new("%s: the output limit was lower then, or room had to be made", has.text)
-                    : print_new("%s: room had to be made, or the agent on %s restarted during the run",
-                                has.text, row->node);
+    char *why =
+        reading.unreachable[0]
+            ? print_new("%s: the rest may be on %s, which is unreachable", has.text, reading.unreachable)
+        : !reading.kept_bytes ? print_new("was deleted to free space for newer output")
+        : row->started_ms < chart->changed_ms
+            ? print_new("%s: the output limit was lower then, or part of it was deleted to free space",
+                        has.text)
+            : print_new(
+                  "%s: part of it was deleted to free space, or the agent on %s restarted during the run",
+                  has.text, row->node);
     tell_gap(checkup, chart, row, why);
     free(why);
 }
@@ -89,9 +93,10 @@ static void check_copies(struct checkup *checkup, const struct chart *chart, con
     if (!checkup->job || row->copies != 1 || checkup->member_count < 2 ||
         checkup->now_ms - row->ended_ms < COPIED_MS)
         return;
-    report_add(&checkup->report, &(struct report_finding){.kind = "log", .job = chart->job},
-               "only one node that answers has the run of %s at %s and its log; they are lost with its disk",
-               chart->name, checkup_time(checkup, row->due_ms).text);
+    report_add(
+        &checkup->report, &(struct report_finding){.kind = "log", .job = chart->job},
+        "only one reachable node stores the run of %s at %s and its log; both are lost if its disk fails",
+        chart->name, checkup_time(checkup, row->due_ms).text);
     report_command(&checkup->report, "katydid owner %s", chart->name);
 }
 
@@ -101,7 +106,7 @@ static void tell_running(struct checkup *checkup, const struct chart *chart)
     const struct control_run *row = chart->rows;
     if (checkup->job && chart->row_count && row->status == LEDGER_OPEN && row->started_ms && !row->part_count)
         tell_gap(checkup, chart, row,
-                 print_format("has no end yet: the run has been going on for %s, on %s",
+                 print_format("is not complete yet: the job has been running for %s on %s",
                               print_duration(MAX_OF(checkup->now_ms - row->started_ms, 0)).text, row->node)
                      .text);
 }
@@ -114,12 +119,12 @@ void log_check_job(struct checkup *checkup, const struct chart *chart)
         return;
     if (row->status == LEDGER_LOST)
         tell_gap(checkup, chart, row,
-                 print_format("may lack its end: %s went down during the run", row->node).text);
+                 print_format("may be incomplete: %s went down during the run", row->node).text);
     else if (row->output_bytes > chart->output_limit_bytes && row->started_ms >= chart->changed_ms)
         tell_limit(checkup, chart, row);
     else if (row->output_bytes <= READ_BYTES_MAX && checkup_has_time(checkup))
         check_bytes(checkup, chart, row);
     else
-        report_unseen(&checkup->report, "whether the log of %s is whole", chart->name);
+        report_unseen(&checkup->report, "whether the log of %s is complete", chart->name);
     check_copies(checkup, chart, row);
 }

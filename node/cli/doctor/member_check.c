@@ -6,7 +6,6 @@
 
 #include "node/cli/agent/call.h"
 #include "node/cli/doctor/host_check.h"
-#include "node/cli/job/wording.h"
 
 enum { CLOCK_APART_MS = 2000 }; // from the middle of all
 
@@ -45,20 +44,22 @@ static void tell_dead(struct checkup *checkup, const struct way *way)
     struct report *report = &checkup->report;
     char ip[ADDRESS_TEXT_ROOM];
     if (!way->tcp.to.ip_size) {
-        report_add(report, &finding, "%s has been away for %s, and nobody knows its address", member->name,
+        report_add(report, &finding, "%s has been offline for %s, and its address is unknown", member->name,
                    span.text);
     } else if (way->tcp.outcome == -ECONNREFUSED) {
-        report_add(report, &finding, "%s has been away for %s: the machine is on, but no agent listens at %s",
+        report_add(report, &finding,
+                   "%s has been offline for %s: the machine is up, but no agent is listening at %s",
                    member->name, span.text, member->address);
     } else if (way->tcp.outcome == 0) {
         report_add(report, &finding,
-                   "%s has been away for %s, yet %s takes TCP: its agent hangs, or a firewall drops UDP",
+                   "%s has been offline for %s, but %s accepts TCP connections: its agent is hung, or a "
+                   "firewall drops UDP",
                    member->name, span.text, member->address);
     } else {
         finding.on = NULL;
         report_add(report, &finding,
-                   "%s has been away for %s, and %s is silent by UDP and TCP: the machine is off, cut off, "
-                   "or behind a firewall",
+                   "%s has been offline for %s, and %s answers neither UDP nor TCP: the machine is down, "
+                   "disconnected or behind a firewall",
                    member->name, span.text, member->address);
         address_print(&way->tcp.to, ip);
         *strrchr(ip, ':') = '\0';
@@ -84,13 +85,12 @@ static void tell_half_shut(struct checkup *checkup, const struct way *way)
     finding.on = member->name;
     if (way->tcp.outcome == 0)
         report_add(&checkup->report, &finding,
-                   "%s answers by TCP but not by UDP: a firewall there, here or between has to let UDP "
-                   "through to %s",
+                   "%s is reachable over TCP but not UDP: allow UDP to %s in every firewall on the path",
                    member->name, member->address);
     else
         report_add(&checkup->report, &finding,
-                   "%s counts as alive but takes no TCP (%s): unless it has just gone, a firewall has to let "
-                   "TCP through to %s",
+                   "%s is alive but not reachable over TCP (%s): unless it just went down, allow TCP to %s "
+                   "in every firewall on the path",
                    member->name, way->tcp.outcome == -ECONNREFUSED ? "refused" : "no answer",
                    member->address);
     report_command(&checkup->report, "nft list ruleset");
@@ -106,8 +106,9 @@ static void tell_ways(struct checkup *checkup, const struct way *ways, size_t co
             tell_half_shut(checkup, way);
         open += way->member->state == CONTROL_ALIVE && way->tcp.to.ip_size && !is_half_shut(way);
     }
-    tell_rest(checkup, (struct report_finding){.kind = "node", .needs_person = true}, dead, "nodes are away");
-    tell_rest(checkup, PORT, shut, "nodes are reached by only one of UDP and TCP");
+    tell_rest(checkup, (struct report_finding){.kind = "node", .needs_person = true}, dead,
+              "nodes are offline");
+    tell_rest(checkup, PORT, shut, "nodes are reachable over only one of UDP and TCP");
     if (open)
         report_well(&checkup->report, "UDP and TCP from here to %s", print_count(open, "node").text);
     if (dead + shut + open + 1 < checkup->member_count)
@@ -159,11 +160,10 @@ static void check_unheard(struct checkup *checkup)
             continue;
         finding.on = checkup->members[i].name;
         report_add(&checkup->report, &finding,
-                   "%s has not been heard yet: its agent does not run, or a firewall keeps it from this one",
-                   finding.on);
+                   "%s has not been seen yet: its agent is not running, or a firewall blocks it", finding.on);
         report_command(&checkup->report, "katydid doctor");
     }
-    tell_rest(checkup, finding, count, "nodes have not been heard");
+    tell_rest(checkup, finding, count, "nodes have not been seen yet");
 }
 
 // ---- clocks ----
@@ -211,17 +211,17 @@ static const struct report_finding CLOCK = {.kind = "clock", .needs_person = tru
 static void tell_clock(struct checkup *checkup, const struct control_member *member, int64_t apart_ms,
                        const char *from)
 {
-    const char *so = !member->clock_trusted ? "it starts nothing by the calendar"
-                     : apart_ms < 0         ? "its jobs start that late"
-                                            : "its jobs start that early";
+    const char *so = !member->clock_trusted ? "it starts no scheduled runs"
+                     : apart_ms < 0         ? "its jobs start late"
+                                            : "its jobs start early";
     struct report_finding finding = CLOCK;
     finding.on = place_of(member);
     if (llabs(apart_ms) < CLOCK_APART_MS)
         report_add(&checkup->report, &finding, "%s does not trust its clock, so %s", member->name, so);
     else
         report_add(&checkup->report, &finding,
-                   "the clock of %s is %s %s %s, so %s; it needs a time source (NTP)", member->name,
-                   print_duration((llabs(apart_ms) + 500) / 1000 * 1000).text,
+                   "the clock of %s is %s %s %s, so %s; set up time synchronization (NTP) there",
+                   member->name, print_duration((llabs(apart_ms) + 500) / 1000 * 1000).text,
                    apart_ms < 0 ? "behind" : "ahead of", from, so);
     report_command(&checkup->report, "katydid clock");
 }
@@ -240,7 +240,7 @@ static void check_clocks(struct checkup *checkup)
     }
     tell_rest(checkup, CLOCK, wrong, "clocks are off");
     if (clocks.count < 2)
-        report_unseen(&checkup->report, "the clock (none to compare it with)");
+        report_unseen(&checkup->report, "the clock (no other node to compare with)");
     else if (!report_has_kind(&checkup->report, CLOCK.kind))
         report_well(&checkup->report, "%zu clocks within %s", clocks.count,
                     print_duration(MAX_OF(clocks.spread_ms, 1)).text);
@@ -263,18 +263,18 @@ static void check_versions(struct checkup *checkup)
     const struct report_finding finding = {.kind = "version"};
     if (strcmp(own, KATYDID_VERSION) != 0) {
         report_add(&checkup->report, &finding,
-                   "the agent is version %s, this program is %s; to put this one in its place:", own,
-                   KATYDID_VERSION);
+                   "the agent is version %s, but this binary is %s; to switch the agent to this binary, run:",
+                   own, KATYDID_VERSION);
         report_command(&checkup->report, "katydid restart");
     }
     if (other) {
         report_add(&checkup->report, &finding,
-                   "versions differ: %s here, %s on %s%s; an older node refuses jobs that need what it lacks",
+                   "versions differ: %s here, %s on %s%s; older nodes reject jobs that use newer features",
                    own, other->version, other->name,
-                   count > 1 ? print_format(", and not this one on %zu more", count - 1).text : "");
+                   count > 1 ? print_format(", and other versions on %zu more", count - 1).text : "");
         report_command(&checkup->report, "katydid members");
     } else if (checkup->member_count > 1) {
-        report_well(&checkup->report, "one version");
+        report_well(&checkup->report, "same version on all nodes");
     }
 }
 
@@ -288,23 +288,26 @@ static void check_zones(struct checkup *checkup)
             continue;
         finding.on = place_of(member);
         report_add(&checkup->report, &finding,
-                   "%s lacks time zones, and runs no job that goes by one of those", member->name);
+                   "%s is missing time zone data and cannot run jobs that use those zones", member->name);
         if (member->self)
             host_check_advise_zones(checkup);
         else
             report_command(&checkup->report, "katydid doctor");
     }
-    tell_rest(checkup, finding, count, "nodes lack time zones");
+    tell_rest(checkup, finding, count, "nodes are missing time zone data");
     if (!count && !report_has_kind(&checkup->report, "zone"))
         report_well(&checkup->report, "time zones");
 }
 
 static bool is_unfit(const struct checkup *checkup, const struct control_member *member)
 {
-    const struct print_text start = print_format("node %s cannot see to all jobs", member->name);
-    for (size_t i = 0; i < checkup->problem_count; i++)
-        if (wording_begins(checkup->problems[i], start.text))
+    for (size_t i = 0; i < checkup->problem_count; i++) {
+        const enum reason_code code = reason_code(checkup->problems[i].text);
+        if ((code == REASON_FINDING_NODE_DISK_FULL || code == REASON_FINDING_NODE_DISK_FAILED ||
+             code == REASON_FINDING_NODE_RUNNER_FAILED || code == REASON_FINDING_NODE_CLOCK_UNTRUSTED) &&
+            strcmp(checkup->problems[i].subject, member->name) == 0)
             return true;
+    }
     return false;
 }
 
@@ -319,11 +322,11 @@ static void check_drained(struct checkup *checkup)
             is_unfit(checkup, member) || count++ >= CHECKUP_NAMED_MAX)
             continue;
         finding.on = member->name;
-        report_add(&checkup->report, &finding, "%s takes no work: it was drained, or has only just started",
+        report_add(&checkup->report, &finding, "%s accepts no work: it is drained or has just started",
                    member->name);
         report_command(&checkup->report, "katydid doctor");
     }
-    tell_rest(checkup, finding, count, "nodes take no work");
+    tell_rest(checkup, finding, count, "nodes accept no work");
 }
 
 // Of this node `status` has told, with the reason.
@@ -339,14 +342,13 @@ static void check_confinement(struct checkup *checkup)
             count++ >= CHECKUP_NAMED_MAX)
             continue;
         finding.on = member->name;
-        report_add(&checkup->report, &finding, "on %s the process that talks to the network is not confined",
-                   member->name);
+        report_add(&checkup->report, &finding, "the network process on %s is not confined", member->name);
         report_command(&checkup->report, "katydid doctor");
     }
     tell_rest(checkup, finding, count, "nodes are not confined");
     if (!report_has_kind(&checkup->report, finding.kind))
         report_well(&checkup->report, "confinement%s",
-                    partly ? print_format(" (in part on %s)", print_count(partly, "node").text).text : "");
+                    partly ? print_format(" (partial on %s)", print_count(partly, "node").text).text : "");
 }
 
 void member_check_all(struct checkup *checkup)

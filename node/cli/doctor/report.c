@@ -153,15 +153,15 @@ static void print_texts(const char *title, const struct report_texts *texts)
 void report_print(const struct report *report, const char *subject, const char *since)
 {
     const size_t needs = report_count_needs(report, NULL);
-    char *head = print_new("%s, since %s: %s need%s you", subject, since,
-                           needs ? print_count(needs, "thing").text : "nothing", needs > 1 ? "" : "s");
+    char *head = print_new("%s, since %s: %s need%s attention", subject, since,
+                           needs ? print_count(needs, "problem").text : "nothing", needs > 1 ? "" : "s");
     print_wrapped(head, 0, 2);
     free(head);
     print_entries(report, true);
     print_entries(report, false);
     putchar('\n');
-    print_texts("well: ", &report->well);
-    print_texts("not looked at: ", &report->unseen);
+    print_texts("ok: ", &report->well);
+    print_texts("not checked: ", &report->unseen);
 }
 
 // ---- for scripts ----

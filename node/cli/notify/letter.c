@@ -191,11 +191,6 @@ static const struct control_run *find_culprit(const struct findings *found)
 // "failed on nas: exit 12"
 static struct print_text describe_end(const struct news *news, const struct findings *found)
 {
-    static const char *const WORDS[] = {[LEDGER_DENIED] = "was denied",
-                                        [LEDGER_BLOCKED] = "is blocked",
-                                        [LEDGER_MISSED] = "was missed",
-                                        [LEDGER_LOST] = "was lost",
-                                        [LEDGER_TIMEOUT] = "timed out"};
     const struct control_run *row = find_culprit(found);
     bool has_node = row->status && news->status > LEDGER_MISSED && row->node[0],
          is_failure = row->status == LEDGER_FAILED;
@@ -204,7 +199,7 @@ static struct print_text describe_end(const struct news *news, const struct find
         how = print_format(": signal %d", (int)row->signal);
     else if (is_failure && row->exit_code > 0)
         how = print_format(": exit %d", (int)row->exit_code);
-    return print_format("%s%s%s%s", TEXT_AT(WORDS, news->status, "failed"), has_node ? " on " : "",
+    return print_format("%s%s%s%s", print_outcome(news->status), has_node ? " on " : "",
                         has_node ? checked_name(row->node) : "", how.text);
 }
 

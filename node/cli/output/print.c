@@ -157,3 +157,14 @@ const char *print_confined(enum member_confined confined)
         [MEMBER_CONFINED_NO] = "no", [MEMBER_CONFINED_PARTLY] = "partly", [MEMBER_CONFINED_FULL] = "full"};
     return WORDS[confined];
 }
+
+const char *print_outcome(enum ledger_status status)
+{
+    static const char *const VERBS[] = {
+        [LEDGER_OPEN] = "has not finished", [LEDGER_DENIED] = "was denied",
+        [LEDGER_BLOCKED] = "is blocked",    [LEDGER_MISSED] = "was missed",
+        [LEDGER_SKIPPED] = "was skipped",   [LEDGER_CANCELLED] = "was cancelled",
+        [LEDGER_LOST] = "was lost",         [LEDGER_TIMEOUT] = "timed out",
+        [LEDGER_OK] = "succeeded"};
+    return TEXT_AT(VERBS, status, "failed");
+}

@@ -7,6 +7,7 @@
 
 #include "node/cli/command.h"
 #include "proto/bytes.h"
+#include "proto/ledger.h"
 #include "proto/member.h"
 
 enum { PRINT_ROOM = 128 };
@@ -39,6 +40,8 @@ struct print_text print_relative(int64_t at_ms, int64_t now_ms);
 struct print_text print_size(uint64_t size_bytes);               // "512 B", "1.4 MiB"
 struct print_text print_count(uint64_t count, const char *noun); // "1 job", "2 jobs"
 struct print_text print_hex(const void *id, size_t size);
+// Returns the outcome as a verb phrase: "failed", "timed out", "was skipped".
+const char *print_outcome(enum ledger_status status);
 const char *print_confined(enum member_confined confined);
 
 #endif

@@ -28,7 +28,7 @@ static void set_drained(struct api *api, bool drained)
     const uint8_t one = 1;
     outbox_write_meta(&api->self->outbox, "drained", bytes_of(&one, drained ? 1 : 0));
     api->self->drained = drained;
-    story_add(api->self, NULL, NULL, drained ? "drained by a person" : "takes work again");
+    story_add(api->self, NULL, NULL, drained ? REASON_LOG_DRAINED : REASON_LOG_UNDRAINED);
     fleet_renew(api->fleet);
     fleet_dirty(api->fleet);
 }

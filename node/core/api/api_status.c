@@ -129,7 +129,7 @@ void api_clock_trusted(struct api *api, struct answer *answer)
     const char *name = fleet_node_name(api->fleet, &api->self->id);
     if (!clock_is_trusted(api->self))
         answer_close(api->answers, answer, 1, "the clock of %s is still not trusted: %s", name,
-                     api->self->clock.reason);
+                     reason_text(api->self->clock.reason).text);
     else if (api->self->clock.vouched_ms)
         answer_close(
             api->answers, answer, 0,

@@ -26,17 +26,18 @@ enum {
     ANSWER_WHY_LINE_MAX = 400,
 };
 
-PRINTF_LIKE(3, 4)
-static void add_line(struct answer *answer, const struct answer_line *shape, const char *format, ...)
+static void add_line(struct answer *answer, const struct answer_line *shape, const char *entry)
 {
     if (answer->line_count >= ANSWER_WHY_LINE_MAX)
         return;
-    char text[LIMIT_TEXT_SIZE_MAX];
-    FORMAT_TEXT(text, format);
-    name_trim(text);
     struct answer_line *line = APPEND(answer->lines, answer->line_count, answer->line_capacity);
     *line = *shape;
-    line->what = base_copy_text(text);
+    line->what = base_copy_text(entry);
+}
+
+static struct reason outcome_entry(enum ledger_status status, const char *cause)
+{
+    return reason_make(REASON_LOG_OUTCOME, ledger_status_text(status), cause);
 }
 
 void api_why_row(struct answer *answer, const struct event_row *row)
@@ -48,7 +49,7 @@ void api_why_row(struct answer *answer, const struct event_row *row)
                                       .stamp = story->stamp,
                                       .node = story->node,
                                       .is_node_wide = !story->job[0]};
-    add_line(answer, &shape, "%s", story->what);
+    add_line(answer, &shape, story->what);
 }
 
 static struct occurrence_id occurrence_of(const struct history_due *due)
@@ -134,22 +135,25 @@ static void tell_whole(struct answer *answer, const struct history_run *run)
     const struct answer_line claimed = {.at_ms = run->claimed_ms, .stamp = stamp, .node = run->owner};
     const struct answer_line ended = {.at_ms = run->ended_ms, .stamp = stamp, .node = run->executor};
     if (run->claimed_ms && run->attempt == 1)
-        add_line(answer, &claimed, "claimed it, to see to its parts");
+        add_line(answer, &claimed, REASON_CONST(LOG_FANOUT_CLAIMED));
     if (run->status != LEDGER_OPEN)
-        add_line(answer, &ended, "%s%s%s", ledger_status_text(run->status), run->reason[0] ? ": " : "",
-                 run->reason);
+        add_line(answer, &ended, outcome_entry(run->status, run->reason).packed);
 }
 
-// The reason of a failure mostly begins with its exit code.
-static void tell_exit(struct answer *answer, const struct answer_line *ended, const struct history_run *run,
-                      const char *id)
+// The entry for the end of a run. The exit code is added unless the run's reason already gives it.
+static struct reason end_entry(const struct history_run *run, const char *id)
 {
-    char code[32];
-    int size = snprintf(code, sizeof code, "exit %d", run->exit_code);
-    bool is_told = strncmp(run->reason, code, (size_t)size) == 0;
-    add_line(answer, ended, "%s, %s%s%s; %s%s", ledger_status_text(run->status), is_told ? "" : code,
-             run->reason[0] && !is_told ? ", " : "", run->reason,
-             run->output_bytes ? "log: katydid logs " : "no output", run->output_bytes ? id : "");
+    const char *outcome = ledger_status_text(run->status);
+    struct reason entry = outcome_entry(run->status, run->reason);
+    if (run->signal)
+        return reason_make(REASON_LOG_RUN_SIGNALED, outcome, run->signal, run->reason);
+    if (run->exit_code < 0)
+        return entry;
+    if (strncmp(run->reason, "exit ", 5) != 0)
+        entry = reason_make(REASON_LOG_RUN_EXITED, outcome, run->exit_code, run->reason);
+    reason_append(&entry, run->output_bytes ? reason_make(REASON_LOG_HAS_OUTPUT, id).packed
+                                            : REASON_CONST(LOG_NO_OUTPUT));
+    return entry;
 }
 
 static void tell_run(struct api *api, struct answer *answer, const struct history_run *run)
@@ -163,20 +167,15 @@ static void tell_run(struct api *api, struct answer *answer, const struct histor
     const struct answer_line started = {.at_ms = run->started_ms, .stamp = stamp, .node = run->executor};
     const struct answer_line ended = {.at_ms = run->ended_ms, .stamp = stamp, .node = run->executor};
     bool is_handed = !node_id_equal(&run->owner, &run->executor);
-    if (run->claimed_ms)
-        add_line(answer, &claimed, "%s attempt %u %s %s", is_handed ? "handed" : "claimed", run->attempt,
-                 is_handed ? "to" : "for", fleet_node_name(api->fleet, &run->executor));
+    const char *executor = fleet_node_name(api->fleet, &run->executor);
+    if (run->claimed_ms && is_handed)
+        add_line(answer, &claimed, reason_make(REASON_LOG_DISPATCHED, run->attempt, executor).packed);
+    else if (run->claimed_ms)
+        add_line(answer, &claimed, reason_make(REASON_LOG_CLAIMED, run->attempt).packed);
     if (run->started_ms)
-        add_line(answer, &started, "started run %s", id);
-    if (run->status == LEDGER_OPEN)
-        return;
-    if (run->signal)
-        add_line(answer, &ended, "%s: ended by signal %d%s%s", ledger_status_text(run->status), run->signal,
-                 run->reason[0] ? ", " : "", run->reason);
-    else if (run->exit_code >= 0)
-        tell_exit(answer, &ended, run, id);
-    else
-        add_line(answer, &ended, "%s: %s", ledger_status_text(run->status), run->reason);
+        add_line(answer, &started, reason_make(REASON_LOG_RUN_STARTED, id).packed);
+    if (run->status != LEDGER_OPEN)
+        add_line(answer, &ended, end_entry(run, id).packed);
 }
 
 // Who has it on disk, of those that were asked just now; and how many should.
@@ -185,7 +184,7 @@ static void tell_copies(struct api *api, struct answer *answer, const struct his
     const struct job *job = jobs_find(api->jobs, answer->job);
     const struct answer_line now = {.at_ms = api->self->wall_ms, .stamp = UINT64_MAX, .node = api->self->id};
     uint64_t holders = history_holders(due);
-    char names[LIMIT_TEXT_SIZE_MAX / 2] = "";
+    char names[REASON_ARGUMENT_SIZE] = "";
     struct owner_rank rank = {0};
     if (job && job->row)
         owner_rank(api->jobs, job, NULL, 0, &rank);
@@ -193,23 +192,21 @@ static void tell_copies(struct api *api, struct answer *answer, const struct his
         if (holders >> i & 1)
             used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", used ? ", " : "",
                                      fleet_node_name(api->fleet, &answer->gather.sources[i]));
-    add_line(answer, &now, "copies %u/%zu: %s", history_copy_count(due),
-             MAX_OF(rank.count, (size_t)history_copy_count(due)), names);
+    const size_t count = history_copy_count(due);
+    add_line(answer, &now, reason_make(REASON_LOG_REPLICAS, count, MAX_OF(rank.count, count), names).packed);
 }
 
 // The story lacks it where the run waited for long, or no owner took the order up.
 static void tell_order(struct api *api, struct answer *answer, const struct history_due *due)
 {
     const struct table_order *row = table_find_order(&api->self->table, &(struct record_id){due->key.cause});
-    char text[ORDERS_TEXT_ROOM];
     if (!row)
         return;
     for (size_t i = 0; i < answer->line_count; i++)
-        if (strncmp(answer->lines[i].what, ORDERS_TEXT_START, strlen(ORDERS_TEXT_START)) == 0)
+        if (reason_code(answer->lines[i].what) == REASON_LOG_MANUAL_RUN)
             return;
     const struct answer_line given = {.at_ms = stamp_wall_ms(row->order.stamp), .node = api->self->id};
-    orders_describe(api->self, row, text);
-    add_line(answer, &given, "%s", text);
+    add_line(answer, &given, orders_describe(api->self, row).packed);
 }
 
 static void tell_due(struct api *api, struct answer *answer, const struct history_due *due)
@@ -223,10 +220,12 @@ static void tell_due(struct api *api, struct answer *answer, const struct histor
     }
     const struct answer_line judged = {.at_ms = due->at_ms, .node = due->judge};
     if (due->verdict != LEDGER_OPEN && due->count > 1)
-        add_line(answer, &judged, "%s, as one of %llu due times: %s", ledger_status_text(due->verdict),
-                 (unsigned long long)due->count, due->reason);
+        add_line(
+            answer, &judged,
+            reason_make(REASON_LOG_RANGE_OUTCOME, ledger_status_text(due->verdict), due->count, due->reason)
+                .packed);
     else if (due->verdict != LEDGER_OPEN)
-        add_line(answer, &judged, "%s: %s", ledger_status_text(due->verdict), due->reason);
+        add_line(answer, &judged, outcome_entry(due->verdict, due->reason).packed);
     tell_copies(api, answer, due);
 }
 
@@ -246,36 +245,37 @@ static void sort_lines(struct answer *answer)
     }
 }
 
-// Why the job stands still: "paused by ann", "blocked: no eligible node: n1 is away".
-static void tell_stall(const struct jobs_stall *stall, const char *before, char *text, size_t size)
+static struct reason copy_of(const char *packed)
 {
-    bool is_skipped = stall->status == LEDGER_SKIPPED;
-    snprintf(text, size, "%s%s%s%s", before, is_skipped ? "" : ledger_status_text(stall->status),
-             is_skipped ? "" : ": ", stall->reason);
+    struct reason reason;
+    reason_copy(reason.packed, sizeof reason.packed, packed);
+    return reason;
 }
 
-static void open_because(const struct api *api, const struct job *job, const struct control_why *why,
-                         char *text, size_t size)
+// Returns why the job is suspended, if it is: "paused by ann", "blocked: no eligible node: ...".
+static struct reason suspension_of(const struct job *job)
 {
-    const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
-    if (!definition)
-        snprintf(text, size, "the job was deleted before anything was written about this due time");
-    else if (!why->is_due && jobs_zone_problem(api->jobs, job))
-        snprintf(text, size, "%s", jobs_complaint(api->jobs, job));
-    else if (!why->is_due)
-        snprintf(text, size, "%s", jobs_trouble(job) ? jobs_trouble(job) : "it was not due then");
-    else if (why->due_ms > api->self->wall_ms && job->stall)
-        tell_stall(job->stall, "it lies ahead; ", text, size);
-    else if (why->due_ms > api->self->wall_ms)
-        snprintf(text, size, "it lies ahead");
-    else if (why->due_ms <= stamp_wall_ms(job->spec.since))
-        snprintf(text, size, "the schedule began later than this");
-    else if (job->stall)
-        tell_stall(job->stall, "", text, size);
-    else if (jobs_complaint(api->jobs, job))
-        snprintf(text, size, "%s", jobs_complaint(api->jobs, job));
-    else
-        snprintf(text, size, "nothing is written about it on this node");
+    if (job->stall && job->stall->status != LEDGER_SKIPPED)
+        return outcome_entry(job->stall->status, job->stall->reason);
+    return copy_of(job->stall ? job->stall->reason : "");
+}
+
+// Explains a time for which the ledger has no record.
+static struct reason explain_absence(const struct api *api, const struct job *job,
+                                     const struct control_why *why)
+{
+    if (!job || !jobs_definition(api->jobs, job))
+        return reason_make(REASON_WHY_JOB_DELETED);
+    const char *problem = jobs_complaint(api->jobs, job);
+    if (!why->is_due && !jobs_zone_problem(api->jobs, job))
+        problem = jobs_trouble(job);
+    if (!why->is_due)
+        return copy_of(problem ? problem : REASON_CONST(WHY_NOT_DUE));
+    if (why->due_ms > api->self->wall_ms)
+        return reason_make(REASON_WHY_IN_FUTURE, suspension_of(job).packed);
+    if (why->due_ms <= stamp_wall_ms(job->spec.since))
+        return reason_make(REASON_WHY_BEFORE_SCHEDULE);
+    return job->stall ? suspension_of(job) : copy_of(problem ? problem : REASON_CONST(WHY_NO_RECORD));
 }
 
 static void reply_why(struct api *api, struct answer *answer, const struct history_due *due)
@@ -284,7 +284,8 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
     struct control_reply reply = {.kind = CONTROL_REPLY_WHY};
     struct control_why *why = &reply.is.why;
     char blackout[BLACKOUT_TEXT_ROOM] = "";
-    char because[sizeof job->stall->reason + 64], trigger[TRIGGER_TEXT_SIZE];
+    char trigger[TRIGGER_TEXT_SIZE];
+    struct reason absence;
     *why = nearest(job, answer->at_ms);
     why->job = answer->job;
     why->due_ms = answer->at_ms;
@@ -301,8 +302,8 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
         why->trigger = row.trigger;
         why->trigger_text = row.trigger_text;
     } else {
-        open_because(api, job, why, because, sizeof because);
-        why->reason = because;
+        absence = explain_absence(api, job, why);
+        why->reason = absence.packed;
         if (job && job->row && why->is_due)
             blackout_tell(job, why->due_ms, blackout);
         if (blackout[0])
@@ -340,8 +341,34 @@ static bool is_repeated(const struct answer *answer, size_t index)
     return false;
 }
 
+// Is this an entry that clients hide by default? For a missed or lost run, restarts and takeovers are the
+// explanation, so they are shown.
+static bool is_internal(const char *entry, enum ledger_status status)
+{
+    const bool is_routine = status != LEDGER_MISSED && status != LEDGER_LOST;
+    switch (reason_code(entry)) {
+    case REASON_LOG_REPLICAS:
+        return true;
+    case REASON_LOG_CLAIMED:
+        return is_routine && reason_number(entry, "attempt") == 1;
+    case REASON_LOG_FANOUT_CLAIMED:
+    case REASON_LOG_DISCIPLINE_CHANGED:
+    case REASON_LOG_ADDRESS_CHANGED:
+    case REASON_LOG_FIRST_OWNER:
+    case REASON_LOG_TOOK_OVER:
+    case REASON_LOG_REACQUIRED_AFTER_RETURN:
+    case REASON_LOG_REACQUIRED_AFTER_RECORDS:
+    case REASON_LOG_AGENT_STARTED:
+        return is_routine;
+    default:
+        return false;
+    }
+}
+
 static void reply_lines(struct api *api, struct answer *answer, const struct history_due *due)
 {
+    char trigger[TRIGGER_TEXT_SIZE];
+    const enum ledger_status status = due ? api_run_row(api, due, trigger).status : LEDGER_OPEN;
     sort_lines(answer);
     for (size_t i = 0; i < answer->line_count; i++) {
         const struct answer_line *line = &answer->lines[i];
@@ -354,6 +381,7 @@ static void reply_lines(struct api *api, struct answer *answer, const struct his
                                                    .what = line->what,
                                                    .job = answer->job,
                                                    .kind = story_kind(line->what),
+                                                   .is_internal = is_internal(line->what, status),
                                                    .about = ""}};
         answer_reply(api->answers, answer->client, &reply);
     }

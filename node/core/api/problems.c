@@ -7,7 +7,6 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/api/api.h"
-#include "node/core/calendar/duration.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
@@ -23,7 +22,6 @@
 #include "proto/member.h"
 #include "proto/name.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -52,32 +50,27 @@ static struct control_problem about_job(const struct job *job)
     return about(definition_channel_name(job->name) ? CONTROL_OF_CHANNEL : CONTROL_OF_JOB, job->name);
 }
 
-static void add_line(struct problems *problems, struct control_problem finding, const char *text)
+static void add_line(struct problems *problems, struct control_problem finding, const struct reason *reason)
 {
-    char *line = problems->text[problems->count];
-    snprintf(line, sizeof problems->text[0], "%s", text);
-    finding.text = line;
+    problems->reasons[problems->count] = *reason;
+    finding.text = problems->reasons[problems->count].packed;
     problems->findings[problems->count] = finding;
-    problems->list[problems->count++] = line;
+    problems->list[problems->count++] = finding.text;
 }
 
-PRINTF_LIKE(3, 4)
-static void add_problem(struct found *found, struct control_problem finding, const char *format, ...)
+static void add_problem(struct found *found, struct control_problem finding, struct reason reason)
 {
-    static const uint8_t key[16]; // who makes two texts alike only hides one of them in a number
+    static const uint8_t key[16]; // a forced collision only lowers the count in "and N more"
     struct problems *problems = found->problems;
-    char text[PROBLEMS_TEXT_ROOM];
-    FORMAT_TEXT(text, format);
-    name_trim(text);
     for (size_t i = 0; i < problems->count; i++)
-        if (strcmp(problems->list[i], text) == 0)
-            return; // jobs may share one
+        if (strcmp(problems->list[i], reason.packed) == 0)
+            return; // several jobs may have the same problem
     if (problems->count < PROBLEMS_COUNT_MAX - 1) {
-        add_line(problems, finding, text);
+        add_line(problems, finding, &reason);
         return;
     }
     *APPEND(found->unlisted, found->unlisted_count, found->unlisted_capacity) =
-        short_hash(key, bytes_of_text(text));
+        short_hash(key, bytes_of_text(reason.packed));
 }
 
 static int compare_hash(const void *left, const void *right)
@@ -88,15 +81,14 @@ static int compare_hash(const void *left, const void *right)
 
 static void add_rest(struct found *found)
 {
-    char text[64];
     size_t count = found->unlisted_count > 0;
     if (found->unlisted_count)
         qsort(found->unlisted, found->unlisted_count, sizeof *found->unlisted, compare_hash);
     for (size_t i = 1; i < found->unlisted_count; i++)
         count += found->unlisted[i] != found->unlisted[i - 1];
-    snprintf(text, sizeof text, "and %zu more", count);
+    const struct reason more = reason_make(REASON_FINDING_MORE, count);
     if (count)
-        add_line(found->problems, about(CONTROL_OF_MORE, ""), text);
+        add_line(found->problems, about(CONTROL_OF_MORE, ""), &more);
     free(found->unlisted);
 }
 
@@ -110,8 +102,8 @@ static void compare_zone_data(const struct api *api, struct found *found)
             strcmp(node->zone_data, api->self->zones.version) == 0)
             continue;
         add_problem(found, about_node(api, &node->id),
-                    "time zone data differs from that of node %.63s: %s here, %s there",
-                    fleet_node_name(api->fleet, &node->id), api->self->zones.version, node->zone_data);
+                    reason_make(REASON_FINDING_ZONE_DATA_DIFFERS, fleet_node_name(api->fleet, &node->id),
+                                api->self->zones.version, node->zone_data));
     }
 }
 
@@ -136,10 +128,9 @@ static void compare_names(const struct api *api, struct found *found)
         if (strcmp(nodes[i - 1]->name, nodes[i]->name) != 0)
             continue;
         hex_encode(nodes[nodes[i - 1]->has_lost_name ? i - 1 : i]->id.b, NODE_ID_SIZE, id);
+        id[8] = 0;
         add_problem(found, about(CONTROL_OF_NODE, nodes[i]->name),
-                    "two nodes are called %.63s: jobs pinned to that name run on the one that came later; "
-                    "`katydid expel %.8s` takes the other out",
-                    nodes[i]->name, id);
+                    reason_make(REASON_FINDING_DUPLICATE_NAME, nodes[i]->name, id));
     }
     free(nodes);
 }
@@ -151,12 +142,10 @@ static void find_copies(const struct api *api, struct found *found)
     for (size_t i = 0; i < members->count; i++) {
         if (!members->nodes[i]->copy.ip_size || !members_is_live(members->nodes[i]))
             continue;
+        const char *name = fleet_node_name(api->fleet, &members->nodes[i]->id);
         address_print(&members->nodes[i]->copy, address);
-        add_problem(
-            found, about(CONTROL_OF_CLONE, fleet_node_name(api->fleet, &members->nodes[i]->id)),
-            "node %.63s lives twice: the copy at %s stands aside; `katydid join --anew -` there, with a "
-            "token of `katydid invite`, makes it a machine of its own",
-            fleet_node_name(api->fleet, &members->nodes[i]->id), address);
+        add_problem(found, about(CONTROL_OF_CLONE, name),
+                    reason_make(REASON_FINDING_NODE_CLONED, name, address));
     }
 }
 
@@ -171,11 +160,8 @@ static void find_ending(const struct api *api, const struct authority_log_operat
     for (size_t k = 0; k < api->jobs->count; k++)
         jobs += api->jobs->items[k]->row && node_id_equal(&api->jobs->items[k]->spec.signer, &operator_->id);
     if (jobs)
-        add_problem(
-            found, about(CONTROL_OF_OPERATOR, operator_->name),
-            "%zu job%s of operator %.63s end with their term, in %lld h: `katydid key grant %.63s --expires "
-            "TIME`",
-            jobs, jobs == 1 ? "" : "s", operator_->name, (long long)(left_ms / 3600000), operator_->name);
+        add_problem(found, about(CONTROL_OF_OPERATOR, operator_->name),
+                    reason_make(REASON_FINDING_KEY_EXPIRING, operator_->name, left_ms / 60000 * 60000, jobs));
 }
 
 // No node can tell a record that was dated back from one that was long on its way. So an ended key is said
@@ -189,15 +175,10 @@ static void find_terms(const struct api *api, struct found *found)
             continue;
         if (permission_is_postdated(log, &operator_->id, api->self->wall_ms))
             add_problem(found, about(CONTROL_OF_OPERATOR, operator_->name),
-                        "the term of operator %.63s was granted under a clock far ahead and does not hold: "
-                        "`katydid key grant %.63s --expires TIME`",
-                        operator_->name, operator_->name);
+                        reason_make(REASON_FINDING_KEY_POSTDATED, operator_->name));
         else if (permission_has_ended(log, &operator_->id, api->self->wall_ms))
-            add_problem(
-                found, about(CONTROL_OF_OPERATOR, operator_->name),
-                "the term of operator %.63s has ended: `katydid key revoke %.63s --adopt` closes it, so "
-                "that nothing can be dated back into it; `key grant` renews it",
-                operator_->name, operator_->name);
+            add_problem(found, about(CONTROL_OF_OPERATOR, operator_->name),
+                        reason_make(REASON_FINDING_KEY_EXPIRED, operator_->name));
         find_ending(api, operator_, found);
     }
 }
@@ -207,17 +188,12 @@ static bool is_out(const struct api *api, struct found *found)
 {
     char address[ADDRESS_TEXT_ROOM];
     if (api->self->is_expelled)
-        add_problem(
-            found, about_node(api, &api->self->id),
-            "this node was expelled from its fleet and starts nothing; for a new place in it: `katydid "
-            "invite` on a member, `katydid join --anew -` here");
+        add_problem(found, about_node(api, &api->self->id), reason_make(REASON_FINDING_EXPELLED));
     else if (api->fleet->twin.is_aside) {
         address_print(&api->fleet->twin.address, address);
         add_problem(
             found, about(CONTROL_OF_CLONE, fleet_node_name(api->fleet, &api->self->id)),
-            "this is a copy of node %.63s, which lives at %s: it stands aside and starts nothing; for a "
-            "place of its own: `katydid invite` on a member, `katydid join --anew -` here",
-            fleet_node_name(api->fleet, &api->self->id), address);
+            reason_make(REASON_FINDING_IS_CLONE, fleet_node_name(api->fleet, &api->self->id), address));
     }
     return fleet_is_out(api->fleet);
 }
@@ -226,31 +202,26 @@ static bool is_out(const struct api *api, struct found *found)
 static void find_dead(const struct api *api, struct found *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
-    char span[DURATION_TEXT_SIZE];
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
         if (fleet_state_of(api->fleet, &node->id) != FLEET_DEAD)
             continue;
         const char *name = fleet_node_name(api->fleet, &node->id);
-        duration_print((api->self->now_ms - MAX_OF(node->heard_ms, api->self->booted_ms)) / 1000 * 1000,
-                       span);
+        const uint64_t silent_ms = api->self->now_ms - MAX_OF(node->heard_ms, api->self->booted_ms);
         add_problem(found, about(CONTROL_OF_NODE, name),
-                    "node %.63s has not answered for %s; if it is gone for good, `katydid expel %.63s`", name,
-                    span, name);
+                    reason_make(REASON_FINDING_NODE_OFFLINE, name, silent_ms / 1000 * 1000));
     }
 }
 
-// What another node says of itself: its own `status` knows more.
-static const char *unfit_text(const struct members_node *node)
+// Returns the fault that another node reports about itself, or REASON_NONE. Its own `status` has the details.
+static enum reason_code degradation_of(const struct members_node *node)
 {
-    static const char *const DISKS[] = {[MEMBER_STORAGE_FULL] = "its disk is full",
-                                        [MEMBER_STORAGE_FAILED] =
-                                            "its disk does not keep what is written to it"};
     if (node->storage)
-        return DISKS[node->storage];
+        return node->storage == MEMBER_STORAGE_FULL ? REASON_FINDING_NODE_DISK_FULL
+                                                    : REASON_FINDING_NODE_DISK_FAILED;
     if (!node->slots)
-        return "its runner cannot note what it starts";
-    return node->clock_trusted ? NULL : "its clock is not trusted";
+        return REASON_FINDING_NODE_RUNNER_FAILED;
+    return node->clock_trusted ? REASON_NONE : REASON_FINDING_NODE_CLOCK_UNTRUSTED;
 }
 
 static void find_unfit(const struct api *api, struct found *found)
@@ -259,11 +230,9 @@ static void find_unfit(const struct api *api, struct found *found)
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
         bool is_here = !members_is_self(members, node) && members_is_live(node) && node->record.size;
-        const char *reason = is_here ? unfit_text(node) : NULL;
-        if (reason)
+        if (is_here && degradation_of(node))
             add_problem(found, about_node(api, &node->id),
-                        "node %.63s cannot see to all jobs: %s; `katydid status` there",
-                        fleet_node_name(api->fleet, &node->id), reason);
+                        reason_make(degradation_of(node), fleet_node_name(api->fleet, &node->id)));
     }
 }
 
@@ -277,9 +246,7 @@ static void find_silent(const struct api *api, struct found *found)
             if (job->takeover.peers[k].answered || job->takeover.peers[k].tries < TAKEOVER_SILENT_TRIES)
                 continue;
             add_problem(found, about(CONTROL_OF_NODE, name),
-                        "node %.63s does not say what it knows of jobs, so they wait: restart its agent, or "
-                        "`katydid expel %.63s`",
-                        name, name);
+                        reason_make(REASON_FINDING_TAKEOVER_BLOCKED, name));
         }
     }
 }
@@ -293,39 +260,41 @@ static void find_failures(const struct api *api, uint64_t asked_ms, struct found
         bool is_own = job->tenure.role == TENURE_OWNER && jobs_went_wrong(&job->outcomes.last);
         if (!job->row || job->spec.is_paused || jobs_complaint(api->jobs, job) || !(is_told || is_own))
             continue;
-        const char *name = name_short_job(job->name);
         const char *outcome =
             ledger_status_text(is_own ? job->outcomes.last.status : job->reported.last.status);
         const char *channel = definition_channel_name(job->name);
         if (channel)
-            add_problem(found, about_job(job), "channel %s cannot send: %s; `katydid notify test %s`",
-                        channel, outcome, channel);
+            add_problem(found, about_job(job), reason_make(REASON_FINDING_CHANNEL_FAILED, channel, outcome));
         else
-            add_problem(found, about_job(job), "job %s: %s; `katydid why %s`", name, outcome, name);
+            add_problem(found, about_job(job), reason_make(REASON_FINDING_JOB_FAILED, job->name, outcome));
     }
 }
 
-// Jobs that stand still. Whatever does not name the next command itself is a matter of the definition.
+static bool has_next_step(const char *problem)
+{
+    return strchr(reason_text(problem).text, '`') != NULL;
+}
+
+// Reports jobs that cannot run. A problem that another node reported is marked, because it may be forged.
 static void find_complaints(const struct api *api, uint64_t asked_ms, struct found *found)
 {
-    char reason[180];
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        const char *problem = jobs_complaint(api->jobs, job), *name = name_short_job(job->name);
-        bool is_told = !problem && job->row &&
-                       job->reported.received_ms >= asked_ms; // and may be a lie, with its advice
-        problem = is_told ? job->reported.trouble : problem;
+        const char *problem = jobs_complaint(api->jobs, job);
+        const bool is_reported = !problem && job->row && job->reported.received_ms >= asked_ms;
+        problem = is_reported ? job->reported.trouble : problem;
         if (!problem)
             continue;
-        snprintf(reason, sizeof reason, "%s%s", is_told ? "another node says: " : "", problem);
-        name_trim(reason);
+        struct reason finding =
+            reason_make(REASON_FINDING_JOB_PROBLEM, job->name,
+                        is_reported ? reason_make(REASON_FINDING_REPORTED, problem).packed : problem);
+        if (!has_next_step(problem))
+            reason_append(&finding, reason_make(REASON_FINDING_EDIT_JOB, job->name).packed);
         if (problem == jobs_zone_problem(api->jobs, job))
-            add_problem(found, about_node(api, &api->self->id), "%s", problem);
-        else if (strchr(problem, '`'))
-            add_problem(found, about_job(job), "job %s: %s", name, reason);
+            add_problem(found, about_node(api, &api->self->id),
+                        reason_make(REASON_FINDING_ZONE_UNKNOWN, problem));
         else
-            add_problem(found, about_job(job), "job %s: %s%s `katydid edit %s`", name, reason,
-                        strchr(reason, '?') ? "" : ";", name);
+            add_problem(found, about_job(job), finding);
     }
 }
 
@@ -333,25 +302,17 @@ static void find_own(const struct api *api, struct found *found)
 {
     const struct control_problem own = about_node(api, &api->self->id);
     if (api->self->storage == EVENT_STORAGE_FULL)
-        add_problem(found, own,
-                    "the disk is full: no new definitions are taken; free some space below the node's "
-                    "directory");
+        add_problem(found, own, reason_make(REASON_FINDING_DISK_FULL));
     if (api->self->storage == EVENT_STORAGE_FAILED)
-        add_problem(found, own,
-                    "the disk does not keep what is written to it: nothing is claimed here; replace it");
+        add_problem(found, own, reason_make(REASON_FINDING_DISK_FAILED));
     if (api->self->is_ready && !api->self->slots)
-        add_problem(found, own,
-                    "nothing starts here, for the runner cannot note it: check the disk below the "
-                    "node's directory, then restart the agent");
+        add_problem(found, own, reason_make(REASON_FINDING_RUNNER_FAILED));
     if (!clock_is_trusted(api->self))
-        add_problem(found, own, "the clock is not trusted: %.120s; set it, or `katydid clock trust`",
-                    api->self->clock.reason);
+        add_problem(found, own, reason_make(REASON_FINDING_CLOCK_UNTRUSTED, api->self->clock.reason));
     if (api->self->confined == MEMBER_CONFINED_NO)
-        add_problem(found, own, "the network process is not confined: %.200s", api->self->confined_text);
+        add_problem(found, own, reason_make(REASON_FINDING_UNCONFINED, api->self->confined_text));
     if (discovery_needs_person(api->net))
-        add_problem(found, own,
-                    "no other node answers this one: see to its network; if the others have moved, say where "
-                    "any of them is now with `katydid rejoin ADDRESS`");
+        add_problem(found, own, reason_make(REASON_FINDING_ISOLATED));
 }
 
 // Runs that never end, as servers, may have taken all slots.
@@ -360,9 +321,7 @@ static void find_waiting(const struct api *api, struct found *found)
     const struct queue_entry *first = queue_find_after(&api->jobs->queue, NULL);
     if (first && first->state == QUEUE_WAITING && api->self->now_ms - first->since_ms >= PROBLEMS_WAIT_MS)
         add_problem(found, about_job(first->owner),
-                    "job %s has waited for its turn here for more than an hour; `katydid queue` shows behind "
-                    "whom, `agent --slots` gives more room",
-                    name_short_job(((const struct job *)first->owner)->name));
+                    reason_make(REASON_FINDING_LONG_WAIT, ((const struct job *)first->owner)->name));
 }
 
 static void find_all(const struct api *api, uint64_t asked_ms, struct found *found)
@@ -377,8 +336,7 @@ static void find_all(const struct api *api, uint64_t asked_ms, struct found *fou
     compare_names(api, found);
     find_copies(api, found);
     if (api->self->authority.has_fork)
-        add_problem(found, about(CONTROL_OF_FLEET, ""),
-                    "the root key signed two different entries with one number: find out who has it");
+        add_problem(found, about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_FORK));
     // Last, for they may be thousands and leave no place for the rest.
     find_failures(api, asked_ms, found);
     find_complaints(api, asked_ms, found);

@@ -6,20 +6,19 @@
 #define NODE_CORE_API_PROBLEMS_H
 
 #include "proto/control.h"
+#include "proto/reason.h"
 
 struct api;
 
 enum {
-    PROBLEMS_COUNT_MAX = 16, // of more the last place says how many
-    PROBLEMS_TEXT_ROOM = 512,
+    PROBLEMS_COUNT_MAX = 16,        // of more the last place says how many
     PROBLEMS_WAIT_MS = 3600 * 1000, // a run that has had no turn for so long is one
 };
 
 struct problems {
-    char text[PROBLEMS_COUNT_MAX][PROBLEMS_TEXT_ROOM];
-    const char *list[PROBLEMS_COUNT_MAX]; // of text
-    struct control_problem
-        findings[PROBLEMS_COUNT_MAX]; // the same; subjects are borrowed until the step ends
+    struct reason reasons[PROBLEMS_COUNT_MAX];           // REASON_FINDING_*
+    const char *list[PROBLEMS_COUNT_MAX];                // points into `reasons`
+    struct control_problem findings[PROBLEMS_COUNT_MAX]; // likewise; subjects are valid until the step ends
     size_t count;
 };
 

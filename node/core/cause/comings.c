@@ -59,9 +59,9 @@ static void note(struct causes *causes, enum definition_member_change kind, cons
     causes_look_at(causes, causes->self->now_ms);
 }
 
-static void tell(struct causes *causes, enum control_story_kind kind, const struct comings_node *node)
+static void tell(struct causes *causes, enum reason_code code, const struct comings_node *node)
 {
-    story_add_sight(causes->self, kind, &node->id, fleet_node_name(causes->fleet, &node->id));
+    story_add_sight(causes->self, code, &node->id, fleet_node_name(causes->fleet, &node->id));
 }
 
 static void come(struct causes *causes, struct comings_node *node, const struct members_node *member)
@@ -69,7 +69,7 @@ static void come(struct causes *causes, struct comings_node *node, const struct 
     bool is_back = node->generation && member->generation == node->generation;
     bool is_told = node->state == COMINGS_OUT;
     if (is_told && node->generation)
-        tell(causes, CONTROL_STORY_BACK, node);
+        tell(causes, REASON_LOG_NODE_BACK, node);
     node->state = COMINGS_IN;
     node->generation = member->generation;
     node->incarnation = is_back ? node->incarnation : 0;
@@ -81,7 +81,7 @@ static void go(struct causes *causes, struct comings_node *node, const struct me
 {
     bool is_told = node->state == COMINGS_IN;
     if (is_told)
-        tell(causes, member->state == MEMBERS_LEFT ? CONTROL_STORY_LEFT : CONTROL_STORY_LOST, node);
+        tell(causes, member->state == MEMBERS_LEFT ? REASON_LOG_NODE_LEFT : REASON_LOG_NODE_LOST, node);
     node->state = COMINGS_OUT;
     node->generation = member->generation;
     node->incarnation = member->incarnation;

@@ -175,8 +175,8 @@ static void tell_not_due(struct causes *causes, const struct ends_item *shape)
             is_named |= strcmp(pattern, upstream) == 0;
         if (is_named && follower->outcome == DEFINITION_OUTCOME_OK &&
             follower->job->tenure.role == TENURE_OWNER)
-            story_add(causes->self, follower->job, NULL, "upstream %s: %s, so it was not due by that",
-                      name_short_job(upstream), ledger_status_text(shape->end.status));
+            story_add(causes->self, follower->job, NULL, REASON_LOG_UPSTREAM_NOT_OK, upstream,
+                      ledger_status_text(shape->end.status));
     }
 }
 

@@ -66,7 +66,7 @@ static void say_where(struct core *core)
         strcat(strcat(text, i ? ", " : ""), one);
     }
     outbox_notice(&core->self.outbox, EFFECT_INFO, "others reach this node at %s from now on", text);
-    story_add(&core->self, NULL, NULL, "is reached at %s from now on", text);
+    story_add(&core->self, NULL, NULL, REASON_LOG_ADDRESS_CHANGED, text);
 }
 
 void discovery_moved(struct core *core, const struct address *addresses, size_t count)

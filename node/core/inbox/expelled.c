@@ -56,7 +56,7 @@ static void part_from(struct core *core, const struct directory_node *node)
         links_send(&core->net, &node->id, MESSAGE_RECORDS, buffer_view(&body));
         buffer_deinit(&body);
     }
-    story_add(&core->self, NULL, NULL, "node %s was expelled", node->name);
+    story_add(&core->self, NULL, NULL, REASON_LOG_NODE_EXPELLED, node->name);
     gossip_expel(core->fleet.gossip, &node->id);
     fleet_write_member(&core->fleet, &node->id, EFFECT_WRITE_MUST, (struct bytes){0});
     sync_forget(&core->net, &node->id);
@@ -67,7 +67,7 @@ static void stop_here(struct core *core)
     core->self.is_expelled = true;
     outbox_notice(&core->self.outbox, EFFECT_ERROR,
                   "this node was expelled from its fleet: it starts nothing any more");
-    story_add(&core->self, NULL, NULL, "this node was expelled");
+    story_add(&core->self, NULL, NULL, REASON_LOG_EXPELLED);
     takeover_drop_all(&core->takeovers);
 }
 

@@ -111,7 +111,7 @@ static void stand_aside(struct core *core, const struct member_alive *other)
     outbox_notice(&core->self.outbox, EFFECT_ERROR,
                   "this is a copy of %s, which lives at %s: it stands aside and starts nothing",
                   fleet_node_name(&core->fleet, &core->self.id), address);
-    story_add(&core->self, NULL, NULL, "stands aside: it is a copy of the node at %s", address);
+    story_add(&core->self, NULL, NULL, REASON_LOG_CLONE_PASSIVE, address);
     takeover_drop_all(&core->takeovers);
     links_drop_all(core);
     anti_entropy_forget(&core->ledger); // the other may lack what only this disk has
@@ -124,7 +124,7 @@ static void go_on(struct core *core, uint64_t generation)
     outbox_write_meta(&core->self.outbox, TWIN_META, bytes_of_text(""));
     outbox_notice(&core->self.outbox, EFFECT_WARNING,
                   "the node this was a copy of is gone: it goes on in its place");
-    story_add(&core->self, NULL, NULL, "goes on as the node: the one it was a copy of is gone");
+    story_add(&core->self, NULL, NULL, REASON_LOG_CLONE_ACTIVE);
     core->fleet.returned_ms = core->self.now_ms;
     core->runs.needs_resume = true;
     speak_above(core, generation);

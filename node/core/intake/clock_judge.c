@@ -74,9 +74,8 @@ static bool is_before(const struct intake *intake, char *reason, size_t room)
     bool is_before_stored = is_still_behind || clock->shown_ms < MAX_OF(clock->stored_ms, clock->certain_ms);
     if (clock->vouched_ms || (!is_before_build && (!is_before_stored || is_borne_out(intake))))
         return false;
-    snprintf(reason, room,
-             is_before_build ? "it shows a time before this program was made"
-                             : "it shows a time before the last one that was stored here");
+    reason_copy(reason, room,
+                is_before_build ? REASON_CONST(CLOCK_BEFORE_BUILD) : REASON_CONST(CLOCK_BEFORE_STORED));
     return true;
 }
 
@@ -85,9 +84,9 @@ static bool is_far(const struct gossip_clock *others, char *reason, size_t room)
     int64_t far_ms = llabs(others->offset_ms) - (int64_t)others->uncertainty_ms;
     if (!others->peer_count || far_ms <= CLOCK_FAR_MS)
         return false;
-    snprintf(reason, room, "it is %lld s %s the clock%s of %zu other%s",
-             (long long)(llabs(others->offset_ms) / 1000), others->offset_ms > 0 ? "behind" : "ahead of",
-             others->peer_count == 1 ? "" : "s", others->peer_count, others->peer_count == 1 ? " node" : "s");
+    const enum reason_code code = others->offset_ms > 0 ? REASON_CLOCK_BEHIND : REASON_CLOCK_AHEAD;
+    reason_copy(reason, room,
+                reason_make(code, llabs(others->offset_ms) / 1000 * 1000, others->peer_count).packed);
     return true;
 }
 
@@ -96,10 +95,11 @@ static void change_mind(struct intake *intake, const char *reason)
     struct clock *clock = &intake->self->clock;
     clock->is_distrusted = *reason;
     snprintf(clock->reason, sizeof clock->reason, "%s", reason);
-    outbox_notice(&intake->self->outbox, *reason ? EFFECT_WARNING : EFFECT_INFO, "the clock is %strusted%s%s",
-                  *reason ? "not " : "", *reason ? ": " : " again", reason);
-    story_add(intake->self, NULL, NULL, "the clock is %strusted%s%s", *reason ? "not " : "",
-              *reason ? ": " : " again", reason);
+    const struct reason entry =
+        *reason ? reason_make(REASON_LOG_CLOCK_UNTRUSTED, reason) : reason_make(REASON_LOG_CLOCK_TRUSTED);
+    outbox_notice(&intake->self->outbox, *reason ? EFFECT_WARNING : EFFECT_INFO, "%s",
+                  reason_text(entry.packed).text);
+    story_write(intake->self, NULL, NULL, entry.packed);
     fleet_renew(intake->fleet);
     fleet_dirty(intake->fleet);
 }
@@ -113,8 +113,8 @@ static void tell_step(struct intake *intake)
     clock->step_ms = 0;
     outbox_notice(&intake->self->outbox, EFFECT_WARNING, "the clock was set %s by %lld ms",
                   step_ms > 0 ? "forward" : "back", llabs(step_ms));
-    story_add(intake->self, NULL, NULL, "the clock was set %s by %lld ms%s", step_ms > 0 ? "forward" : "back",
-              llabs(step_ms), step_ms > 0 ? "" : "; nothing runs twice");
+    story_add(intake->self, NULL, NULL,
+              step_ms > 0 ? REASON_LOG_CLOCK_SET_FORWARD : REASON_LOG_CLOCK_SET_BACK, llabs(step_ms));
 }
 
 static void store_time(struct intake *intake)
@@ -389,8 +389,7 @@ void clock_end(struct intake *intake)
             write_cursors(intake, job);
     }
     long long back_s = (clock->reached_ms - intake->self->wall_ms) / 1000;
-    story_add(intake->self, NULL, NULL,
-              "time was %lld s ahead: what was written for times that have not come is undone", back_s);
+    story_add(intake->self, NULL, NULL, REASON_LOG_CLOCK_JUMP_UNDONE, back_s * 1000);
     outbox_notice(&intake->self->outbox, EFFECT_WARNING, "time was %lld s ahead; beginning anew", back_s);
     ledger_flush(intake->runs);
     outbox_again(&intake->self->outbox);
@@ -450,8 +449,7 @@ uint64_t clock_vouch(struct intake *intake, bool is_right)
         ticket = clock_store(intake->self, CLOCK_STORED_KEY, 0);
         correct(intake, 0);
     }
-    story_add(intake->self, NULL, NULL,
-              is_right ? "a person vouched for the clock" : "nobody vouches for the clock any more");
+    story_add(intake->self, NULL, NULL, is_right ? REASON_LOG_CLOCK_VOUCHED : REASON_LOG_CLOCK_UNVOUCHED);
     clock->vouched_ticket = ticket;
     clock_judge(intake);
     return ticket;

@@ -7,16 +7,9 @@
 #include "node/core/ledger/known.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
-#include "proto/limits.h"
 
 #include <stdio.h>
 #include <string.h>
-
-static const char *const BEGINNINGS[] = {
-    [CONTROL_STORY_TAKEOVER] = STORY_TOOK "over",     [CONTROL_STORY_STARTED] = STORY_STARTED,
-    [CONTROL_STORY_LOST] = "lost sight of ",          [CONTROL_STORY_LEFT] = "saw the leave of ",
-    [CONTROL_STORY_BACK] = "is in touch again with ",
-};
 
 static struct effect_write line_of(struct self *self, const char *text)
 {
@@ -27,12 +20,9 @@ static struct effect_write line_of(struct self *self, const char *text)
     return write;
 }
 
-void story_add(struct self *self, const struct job *job, const struct known_key *key, const char *format, ...)
+void story_write(struct self *self, const struct job *job, const struct known_key *key, const char *entry)
 {
-    char text[LIMIT_TEXT_SIZE_MAX];
-    FORMAT_TEXT(text, format);
-    name_trim(text);
-    struct effect_write write = line_of(self, text);
+    struct effect_write write = line_of(self, entry);
     if (job)
         snprintf(write.story.job, sizeof write.story.job, "%s", job->name);
     if (job && key)
@@ -40,31 +30,24 @@ void story_add(struct self *self, const struct job *job, const struct known_key 
     outbox_write(&self->outbox, &write);
 }
 
-// The node stands in the place of the due time, so `why` passes it over, in every version: hundreds of nodes
-// write this at once, and would crowd out what was asked for.
-void story_add_sight(struct self *self, enum control_story_kind kind, const struct node_id *node,
-                     const char *name)
+// The node's id is stored in place of the occurrence, so `why` filters the entry out. Hundreds of nodes log
+// the same change at once and would crowd out the entries about the run.
+void story_add_sight(struct self *self, enum reason_code code, const struct node_id *node, const char *name)
 {
-    char text[LIMIT_TEXT_SIZE_MAX];
-    snprintf(text, sizeof text, "%s%s", BEGINNINGS[kind], name);
-    struct effect_write write = line_of(self, text);
+    const struct reason entry = reason_make(code, name);
+    struct effect_write write = line_of(self, entry.packed);
     memcpy(write.story.occurrence.b, node->b, sizeof node->b);
     outbox_write(&self->outbox, &write);
 }
 
-static bool begins_with(const char *text, const char *beginning)
+enum control_story_kind story_kind(const char *entry)
 {
-    return strncmp(text, beginning, strlen(beginning)) == 0;
-}
-
-enum control_story_kind story_kind(const char *what)
-{
-    if (begins_with(what, STORY_TOOK "over, epoch 1,")) // from nobody
-        return CONTROL_STORY_OTHER;
-    for (size_t kind = CONTROL_STORY_TAKEOVER; kind < COUNT_OF(BEGINNINGS); kind++)
-        if (begins_with(what, BEGINNINGS[kind]))
-            return (enum control_story_kind)kind;
-    return CONTROL_STORY_OTHER;
+    static const uint8_t KINDS[REASON_CODE_COUNT] = {[REASON_LOG_TOOK_OVER] = CONTROL_STORY_TAKEOVER,
+                                                     [REASON_LOG_AGENT_STARTED] = CONTROL_STORY_STARTED,
+                                                     [REASON_LOG_NODE_LOST] = CONTROL_STORY_LOST,
+                                                     [REASON_LOG_NODE_LEFT] = CONTROL_STORY_LEFT,
+                                                     [REASON_LOG_NODE_BACK] = CONTROL_STORY_BACK};
+    return (enum control_story_kind)KINDS[reason_code(entry)];
 }
 
 struct node_id story_about(const struct event_story *story)

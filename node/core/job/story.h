@@ -1,30 +1,29 @@
-// story.h - the story of a node and of its jobs, line by line, for `why`.
+// story.h - the event log: what happened to a node and its jobs, for `why`, `doctor` and the timeline.
 //
-// Lines are for people; nothing decides anything by them. They stay on the disk of the node that wrote them,
-// where there is room, and `why` gathers those of all nodes.
+// An entry is a packed reason (proto/reason_table_log.h). The scheduler never reads entries back. They are
+// stored only on the node that wrote them, if its disk has space, and queries collect them from all nodes.
 #ifndef NODE_CORE_JOB_STORY_H
 #define NODE_CORE_JOB_STORY_H
 
 #include "proto/control.h"
-
-// How the lines of some kinds begin. A line is kept and sent as its words alone, by older nodes too, so
-// these are what its kind is known by.
-#define STORY_TOOK    "took the job "
-#define STORY_STARTED "started, generation "
+#include "proto/reason.h"
 
 struct event_story;
 struct job;
 struct known_key;
 struct self;
 
-// One line of the story of a job (NULL: of the node) or of one of its due times (key NULL: of none).
-void story_add(struct self *self, const struct job *job, const struct known_key *key, const char *format, ...)
-    PRINTF_LIKE(4, 5);
-// This node has lost another, seen it leave, or has it back. Such a line is no part of any due time's story.
-void story_add_sight(struct self *self, enum control_story_kind kind, const struct node_id *node,
-                     const char *name);
+// Logs an entry about one occurrence of a job, about the job (`key` NULL) or about this node (`job` NULL).
+void story_write(struct self *self, const struct job *job, const struct known_key *key, const char *entry);
+// Like story_write, with the entry given as the arguments of reason_make: a code and its values.
+#define story_add(self, job, key, ...) story_write(self, job, key, reason_make(__VA_ARGS__).packed)
+// Logs that another node was lost, has left or is back; `code` is the matching REASON_LOG_NODE_*. `why` does
+// not show these entries.
+void story_add_sight(struct self *self, enum reason_code code, const struct node_id *node, const char *name);
 
-enum control_story_kind story_kind(const char *what);
-struct node_id story_about(const struct event_story *story); // the other node of such a line; else zero
+// Returns the category under which the timeline shows an entry.
+enum control_story_kind story_kind(const char *entry);
+// Returns the other node of an entry from story_add_sight, and zero for any other entry.
+struct node_id story_about(const struct event_story *story);
 
 #endif

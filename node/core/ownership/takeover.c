@@ -199,12 +199,15 @@ void takeover_start(struct takeovers *takeovers, struct job *job)
 
 static void tell(struct takeovers *takeovers, const struct job *job)
 {
-    static const char *const why[] = {"", ": a node came back", ": more was told of it"};
-    if (job->takeover.peer_count)
-        story_add(takeovers->self, job, NULL, STORY_TOOK "%s, epoch %llu, having asked %zu node%s%s",
-                  job->takeover.repeat_reason ? "anew" : "over", (unsigned long long)job->tenure.epoch.number,
-                  job->takeover.peer_count, job->takeover.peer_count == 1 ? "" : "s",
-                  why[job->takeover.repeat_reason]);
+    static const enum reason_code CODES[] = {[TAKEOVER_ANEW_NOT] = REASON_LOG_TOOK_OVER,
+                                             [TAKEOVER_ANEW_RETURN] = REASON_LOG_REACQUIRED_AFTER_RETURN,
+                                             [TAKEOVER_ANEW_NEWS] = REASON_LOG_REACQUIRED_AFTER_RECORDS};
+    const uint64_t epoch = job->tenure.epoch.number;
+    if (job->takeover.peer_count && epoch == 1 && !job->takeover.repeat_reason)
+        story_add(takeovers->self, job, NULL, REASON_LOG_FIRST_OWNER, job->takeover.peer_count);
+    else if (job->takeover.peer_count)
+        story_add(takeovers->self, job, NULL, CODES[job->takeover.repeat_reason], epoch,
+                  job->takeover.peer_count);
 }
 
 static void complete(struct takeovers *takeovers, struct job *job)

@@ -80,15 +80,14 @@ void condition_hold(struct schedule *schedule, struct job *job, const struct run
     int64_t wall_ms = schedule->self->wall_ms;
     int64_t limit_ms = run->ready_ms + (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
     int64_t until_ms = MIN_OF(limit_ms, replaced_ms(schedule, job, run) - CONDITION_LOOK_MS_MIN);
-    char left[DURATION_TEXT_SIZE];
     if (wall_ms >= until_ms) {
         skip(schedule, job, run, reading, wall_ms < limit_ms ? "; the next due time takes its place" : "");
     } else if (count_held(job) >= SCHEDULE_QUEUE_MAX) {
         skip(schedule, job, run, reading, "; too many of its runs wait already");
     } else {
-        print_seconds(until_ms - wall_ms, left);
         if (!run->was_held)
-            story_add(schedule->self, job, &run->key, "waits for up to %s: %s", left, reading);
+            story_add(schedule->self, job, &run->key, REASON_LOG_CONDITION_WAIT,
+                      (until_ms - wall_ms + 500) / 1000 * 1000, reading);
         look_again(schedule, job, run, until_ms);
     }
 }

@@ -45,7 +45,7 @@ static void follow_setting(struct schedule *schedule)
         return;
     queue_set_discipline(queue, &choice, schedule->self->now_ms);
     discipline_print(&choice, text);
-    story_add(schedule->self, NULL, NULL, "the queue goes by %s", text);
+    story_add(schedule->self, NULL, NULL, REASON_LOG_DISCIPLINE_CHANGED, text);
 }
 
 static void start(struct schedule *schedule, struct queue_entry *entry)

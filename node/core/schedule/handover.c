@@ -207,7 +207,7 @@ static void welcomed(struct schedule *schedule, struct job *job, struct handover
             known_key_compare(&pending.key, &key))
             continue;
         pending = jobs_remove_pending(schedule->jobs, job, i);
-        story_add(schedule->self, job, &key, "handed over to %s: it has room, and this node has none",
+        story_add(schedule->self, job, &key, REASON_LOG_OFFLOADED,
                   fleet_node_name(schedule->fleet, &offered.claim.executor));
         give(schedule, job, &pending, &offered.claim.executor);
         schedule_job(schedule, job);

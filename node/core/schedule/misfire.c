@@ -136,6 +136,5 @@ void misfire_slot(struct schedule *schedule, struct job *job, struct trigger_sta
     assert(after_ms >= slot->cursor.decided_ms); // nothing is decided twice
     uint64_t passed = misfire_miss(schedule, job, slot, MIN_OF(after_ms, late_ms));
     passed += due_count_between(slot->compiled, slot->cursor.decided_ms, late_ms, UINT32_MAX, &last_ms);
-    story_add(schedule->self, job, NULL, "caught up: %llu due times passed while no node was there",
-              (unsigned long long)passed);
+    story_add(schedule->self, job, NULL, REASON_LOG_CAUGHT_UP, passed);
 }

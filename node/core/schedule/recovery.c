@@ -227,7 +227,7 @@ static void carry_out(struct schedule *schedule, struct job *job, const struct k
     enum ledger_status status = verdict_of(schedule, job, due, plan);
     const struct known_attempt *ended = known_last_ended(due);
     if (plan->fate == FATE_LOST)
-        story_add(schedule->self, job, &plan->key, "%s died after claiming attempt %u",
+        story_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_DIED,
                   fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
     if (status != LEDGER_OPEN) {
         // Else it has an outcome, and nothing that waits. What comes after the job is told that none follows.
@@ -239,8 +239,8 @@ static void carry_out(struct schedule *schedule, struct job *job, const struct k
     }
     assert(plan->open || ended);
     if (!plan->open)
-        story_add(schedule->self, job, &plan->key, "attempt %u will follow attempt %u, which was %s",
-                  plan->attempt, ended->number, ledger_status_text(ended->status));
+        story_add(schedule->self, job, &plan->key, REASON_LOG_RETRY, plan->attempt, ended->number,
+                  ledger_status_text(ended->status));
     if (due->queued_ms) // it counts for this claim alone
         known_find(&job->known, &plan->key)->queued_ms = 0;
     claim_again(schedule, job, plan);

@@ -89,7 +89,7 @@ static bool finish_false(struct schedule *schedule, struct run *run, struct job 
     const struct known_key key = run->key;
     if (!runs_is_unborn(schedule->runs, &key))
         return false;
-    story_add(schedule->self, job, &key, "a run that a wrong clock had started ended: %s",
+    story_add(schedule->self, job, &key, REASON_LOG_WRONG_CLOCK_RUN_ENDED,
               ledger_status_text(run->ended.status));
     answer_run_ended(schedule->answers, &run->id);
     runs_acknowledge(schedule->runs, &run->id, 1);
@@ -230,8 +230,7 @@ static void denied(struct schedule *schedule, struct run *run, const struct fram
         return;
     }
     if (job)
-        story_add(schedule->self, job, &run->key, "the runner denied it by rule %u: %s", frame->rule,
-                  frame->reason);
+        story_add(schedule->self, job, &run->key, REASON_LOG_RUNNER_DENIED, frame->rule, frame->reason);
     note_end(schedule, run, frame);
     finish_if_over(schedule, run);
 }

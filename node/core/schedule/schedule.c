@@ -365,7 +365,7 @@ bool schedule_occur(struct schedule *schedule, struct job *job, uint16_t trigger
                                          .start_ms = schedule->self->wall_ms,
                                          .cause = (uint8_t)cause_kind(schedule->causes, job, trigger)};
     cause_tell(schedule->causes, job, &key, text);
-    story_add(schedule->self, job, &key, "made due by %s", text);
+    story_add(schedule->self, job, &key, REASON_LOG_TRIGGERED, text);
     schedule_attempt(schedule, job, &pending);
     schedule_job(schedule, job);
     return true;

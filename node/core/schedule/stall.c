@@ -191,7 +191,7 @@ void stall_follow(struct schedule *schedule, struct job *job)
                                       .write_ms = schedule->self->wall_ms + STALL_FIRST_MS};
     memcpy(job->stall->reason, standing.reason, sizeof job->stall->reason);
     if (streak_is_told(standing.reason))
-        story_add(schedule->self, job, NULL, "%s", standing.reason);
+        story_write(schedule->self, job, NULL, standing.reason);
 }
 
 void stall_hand_over(struct schedule *schedule, struct job *job)

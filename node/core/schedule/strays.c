@@ -199,6 +199,6 @@ struct run *strays_adopt(struct schedule *schedule, const struct frame *frame)
     ending_prepare(schedule, run);
     log_resume(schedule->runs, &run->log, frame->taken);
     if (frame->kind == FRAME_RUNNING)
-        story_add(schedule->self, job, &run->key, "found running and adopted");
+        story_add(schedule->self, job, &run->key, REASON_LOG_ADOPTED);
     return run;
 }

@@ -84,7 +84,7 @@ struct clock {
     uint32_t error_ms;  // see clock_error_ms
     uint64_t better_ms; // monotonic: it is smaller when what is measured was until then
     bool is_distrusted;
-    char reason[160];              // why; "" trusted
+    char reason[160];              // packed (proto/reason.h): why the clock is not trusted; "" if it is
     int64_t offset_ms;             // to the median of the others, theirs minus ours
     int64_t apart_ms;              // the same to the others alone, without this one in their middle
     size_t peer_count;             // that the median was made of; 0: nobody can tell

@@ -190,7 +190,7 @@ static void tell_capped(struct schedule *schedule, struct job *job, uint16_t tri
                  event_fate_per_hour(of->throttle_ms), name_short_job(of->name));
     if (!jobs_set_trouble(&job->triggers[trigger], text))
         return;
-    story_add(schedule->self, job, NULL, "%s", is_capped ? text : "no more events wait for room in the hour");
+    story_write(schedule->self, job, NULL, is_capped ? text : REASON_CONST(LOG_EVENTS_RESUMED));
     if (is_capped)
         outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name, text);
 }

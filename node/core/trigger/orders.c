@@ -49,35 +49,40 @@ static bool is_mine(const struct schedule *schedule, const struct job *job, cons
            was_there(schedule, job, order);
 }
 
-// What is too long ends in dots, between two letters.
-static void cut_text(char text[ORDERS_TEXT_ROOM])
+// Shortens a text that fills its buffer, between two characters, and marks it with dots.
+static void mark_truncation(char *text, size_t size)
 {
-    const size_t most = ORDERS_TEXT_ROOM - sizeof "...";
-    if (strlen(text) <= most)
+    const size_t max = size - sizeof "...";
+    if (strlen(text) <= max)
         return;
-    text[most] = 0;
+    text[max] = 0;
     name_trim(text);
     memcpy(text + strlen(text), "...", sizeof "...");
 }
 
-void orders_describe(const struct self *self, const struct table_order *row, char ret_text[ORDERS_TEXT_ROOM])
+struct reason orders_describe(const struct self *self, const struct table_order *row)
 {
     const struct order *order = &row->order;
     const struct node_id signer = table_record_signer(row->record);
     const struct authority_log_operator *by = authority_log_find_operator(&self->authority, &signer);
+    char variables[160], arguments[200];
     struct phrase phrase;
-    phrase_init(&phrase, ret_text, ORDERS_TEXT_ROOM);
-    phrase_add(&phrase, ORDERS_TEXT_START "%s", by ? by->name : "an unknown operator");
+    phrase_init(&phrase, variables, sizeof variables);
     for (size_t i = 0; i < order->variable_count; i++)
-        phrase_add(&phrase, "%s %.*s", i ? "" : "; variables:", (int)strcspn(order->variables[i], "="),
+        phrase_add(&phrase, "%s%.*s", i ? " " : "", (int)strcspn(order->variables[i], "="),
                    order->variables[i]);
-    if (order->has_arguments)
-        phrase_add(&phrase, order->argument_count ? "; arguments:" : "; no arguments");
+    phrase_init(&phrase, arguments, sizeof arguments);
     for (size_t i = 0; i < order->argument_count; i++) {
         const char *word = order->arguments[i], *quote = !word[0] || strpbrk(word, " \t\n") ? "'" : "";
-        phrase_add(&phrase, " %s%s%s", quote, word, quote);
+        phrase_add(&phrase, "%s%s%s%s", i ? " " : "", quote, word, quote);
     }
-    cut_text(ret_text);
+    mark_truncation(variables, sizeof variables);
+    mark_truncation(arguments, sizeof arguments);
+    struct reason entry =
+        reason_make(REASON_LOG_MANUAL_RUN, by ? by->name : "an unknown operator", variables, arguments);
+    if (order->has_arguments && !order->argument_count)
+        reason_append(&entry, REASON_CONST(LOG_NO_ARGUMENTS));
+    return entry;
 }
 
 // The story outlasts the order, which is forgotten after a day.
@@ -86,11 +91,8 @@ static void run_now(struct schedule *schedule, struct job *job, const struct tab
     const struct known_key key = {.trigger = OCCURRENCE_ORDER,
                                   .target = jobs_target(schedule->jobs, job),
                                   .cause = row->record->id.hash};
-    char text[ORDERS_TEXT_ROOM];
-    if (!known_find(&job->known, &key) && !schedule_is_waiting(job, &key)) {
-        orders_describe(schedule->self, row, text);
-        story_add(schedule->self, job, &key, "%s", text);
-    }
+    if (!known_find(&job->known, &key) && !schedule_is_waiting(job, &key))
+        story_write(schedule->self, job, &key, orders_describe(schedule->self, row).packed);
     schedule_order(schedule, job, &key.cause, row->order.not_before_ms);
 }
 

@@ -7,6 +7,8 @@
 #ifndef NODE_CORE_TRIGGER_ORDERS_H
 #define NODE_CORE_TRIGGER_ORDERS_H
 
+#include "proto/reason.h"
+
 struct schedule;
 struct self;
 struct table_order;
@@ -18,9 +20,7 @@ void orders_take_up(struct schedule *schedule, const char *job);
 // Closes what nobody took up in time; each second.
 void orders_tick(struct schedule *schedule);
 
-enum { ORDERS_TEXT_ROOM = 240 };
-#define ORDERS_TEXT_START "ordered by "
-// "ordered by ann; variables: MODE; arguments: -v /srv". Values of variables are left out.
-void orders_describe(const struct self *self, const struct table_order *row, char ret_text[ORDERS_TEXT_ROOM]);
+// Returns the event-log entry for a manual run: who requested it, the names of its variables, its arguments.
+struct reason orders_describe(const struct self *self, const struct table_order *row);
 
 #endif

@@ -125,8 +125,7 @@ static void tell_capped(struct schedule *schedule, struct job *job, uint16_t tri
     if (slot->drops.reported_ms && schedule->self->now_ms - slot->drops.reported_ms < COMINGS_TELL_MS)
         return;
     slot->drops.reported_ms = schedule->self->now_ms;
-    story_add(schedule->self, job, NULL, "changes of members wait: more than %d within an hour",
-              EVENT_FATE_PER_HOUR);
+    story_add(schedule->self, job, NULL, REASON_LOG_MEMBER_RATE_LIMIT, EVENT_FATE_PER_HOUR);
 }
 
 // Changes of the last minutes (cause/comings.h) that fit the trigger make the job due once each, at most
@@ -169,7 +168,7 @@ void triggers_seen(struct schedule *schedule, const struct frame *frame)
                         hash_equal(&job->spec.definition_id, &frame->start.definition) &&
                         cause_trigger_kind(schedule->causes, job, trigger) == DEFINITION_FILE;
         if (is_meant && schedule_occur(schedule, job, trigger, &frame->start.cause_record))
-            story_add(schedule->self, job, NULL, "a file was seen to change: %.120s", frame->file_change);
+            story_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
     }
 }
 
@@ -182,10 +181,10 @@ void triggers_watched(struct schedule *schedule, const struct frame *frame)
                         trigger < job->trigger_count;
         if (!is_meant || !jobs_set_trouble(&job->triggers[trigger], frame->reason))
             continue;
-        const char *what = frame->reason[0] ? frame->reason : "what it watches can be looked at again";
-        story_add(schedule->self, job, NULL, "%s", what);
+        const char *what = frame->reason[0] ? frame->reason : REASON_CONST(LOG_WATCH_RECOVERED);
+        story_write(schedule->self, job, NULL, what);
         outbox_notice(&schedule->self->outbox, frame->reason[0] ? EFFECT_WARNING : EFFECT_INFO, "job %s: %s",
-                      job->name, what);
+                      job->name, reason_text(what).text);
     }
 }
 

@@ -1,8 +1,11 @@
 #include "node/io/json/object.h"
 
 #include <sodium.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "proto/reason.h"
 
 #define TEXT           "{\"type\":\"string\"}"
 #define COUNT          "{\"type\":\"integer\",\"minimum\":0}"
@@ -113,6 +116,31 @@ void object_base64(struct object out, const char *key, struct bytes data)
     PUT(out, key, BASE64, base64_value(&data));
 }
 
+static json_t *english_value(const void *item)
+{
+    const char *const *packed = item;
+    return document_text_or_null(reason_text(*packed).text);
+}
+
+static json_t *clauses_value(const char *packed)
+{
+    struct buffer text = {0};
+    reason_add_json(packed, &text);
+    json_t *clauses = json_loadb((const char *)text.data, text.size, 0, NULL);
+    buffer_deinit(&text);
+    return clauses ? clauses : json_array();
+}
+
+void object_reason(struct object out, const char *key, const char *packed)
+{
+    char code_key[32], clauses_key[32];
+    snprintf(code_key, sizeof code_key, "%s_code", key);
+    snprintf(clauses_key, sizeof clauses_key, "%s_clauses", key);
+    PUT(out, key, NULLABLE("string"), english_value(&packed));
+    PUT(out, code_key, NULLABLE("string"), document_text_or_null(reason_name(packed).text));
+    PUT(out, clauses_key, ARRAY_OF("{\"type\":\"object\"}"), clauses_value(packed));
+}
+
 static json_t *job_value(const void *item)
 {
     const char *const *job = item;
@@ -206,6 +234,11 @@ static json_t *count_value(const void *count)
 void object_texts(struct object out, const char *key, const char *const *texts, size_t count)
 {
     PUT(out, key, ARRAY_OF(TEXT), document_texts(texts, count));
+}
+
+void object_reasons(struct object out, const char *key, const char *const *packed, size_t count)
+{
+    PUT(out, key, ARRAY_OF(TEXT), map(OBJECT_ARRAY(packed, count), english_value));
 }
 
 void object_jobs(struct object out, const char *key, const char *const *jobs, size_t count)

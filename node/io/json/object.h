@@ -47,12 +47,16 @@ void object_time(struct object out, const char *key, int64_t at_ms);  // null fo
 void object_id(struct object out, const char *key, const void *id, size_t size); // null for NULL
 void object_outcome(struct object out, const char *key, enum ledger_status status);
 void object_enum(struct object out, const char *key, struct object_array words, unsigned index);
+// Writes a packed reason as three keys: KEY (English), KEY_code (the name of its main code; both null if
+// there is no reason) and KEY_clauses (every code with its arguments).
+void object_reason(struct object out, const char *key, const char *packed);
 void object_labels(struct object out, const char *key, const struct labels *labels);
 // {"cpu": cores, "memory": bytes, NAME: amount}
 void object_resources(struct object out, const char *key, const struct resources *resources);
 
 // Arrays, by the type of their items.
 void object_texts(struct object out, const char *key, const char *const *texts, size_t count);
+void object_reasons(struct object out, const char *key, const char *const *packed, size_t count); // English
 void object_jobs(struct object out, const char *key, const char *const *jobs, size_t count);
 void object_times(struct object out, const char *key, const int64_t *times_ms, size_t count);
 void object_counts(struct object out, const char *key, const uint64_t *values, size_t count);

@@ -20,7 +20,7 @@ static void describe_finding(struct object out, const void *item)
     const struct control_problem *finding = item;
     object_enum(out, "matter", OBJECT_WORDS(MATTERS), finding->matter);
     object_job(out, "subject", finding->subject);
-    object_text(out, "text", finding->text);
+    object_reason(out, "text", finding->text);
 }
 
 static void describe_status(struct object out, const void *item)
@@ -46,7 +46,7 @@ static void describe_status(struct object out, const void *item)
     object_bool(out, "isolated", status->isolated);
     object_bool(out, "is_clone", status->is_copy);
     object_bool(out, "clock_trusted", status->clock_trusted);
-    object_text_or_null(out, "clock_reason", status->clock_reason);
+    object_reason(out, "clock_reason", status->clock_reason);
     object_count_if(out, "clock_error_ms", status->clock_error_ms, status->clock_error_ms);
     object_count(out, "clock_peers", status->clock_peers);
     object_integer_if(out, "clock_offset_ms", status->clock_peers, status->clock_offset_ms);
@@ -61,7 +61,7 @@ static void describe_status(struct object out, const void *item)
     object_count(out, "records", status->records);
     object_count(out, "repair_bytes", status->repair_bytes);
     object_count(out, "rejected", status->rejected);
-    object_texts(out, "problems", status->problems, status->problem_count);
+    object_reasons(out, "problems", status->problems, status->problem_count);
     object_list(out, "findings", OBJECT_ARRAY(status->findings, status->finding_count), describe_finding);
 }
 
@@ -173,7 +173,8 @@ static void describe_story(struct object out, const void *item)
     const struct control_story *entry = item;
     object_time(out, "at", entry->at_ms);
     object_text(out, "node", entry->node);
-    object_text(out, "what", entry->what);
+    object_reason(out, "what", entry->what);
+    object_bool(out, "is_internal", entry->is_internal);
     object_job(out, "job", entry->job);
     object_enum(out, "kind", OBJECT_WORDS(STORY_KINDS), entry->kind);
     object_text_or_null(out, "about", entry->about);
@@ -188,7 +189,7 @@ static void describe_why(struct object out, const void *item)
     object_time(out, "before", why->before_ms);
     object_time(out, "after", why->after_ms);
     object_outcome(out, "outcome", why->is_due ? why->status : LEDGER_OPEN);
-    object_text_or_null(out, "reason", why->reason);
+    object_reason(out, "reason", why->reason);
     object_text_or_null(out, "owner", why->owner);
     object_text_or_null(out, "node", why->node);
     object_id(out, "run", why->has_run ? &why->run : NULL, sizeof why->run);
