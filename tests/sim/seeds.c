@@ -1,16 +1,18 @@
-// seeds.c - tools/sim: lives of fleets made up from seeds, until time is up or something goes wrong.
+// seeds.c - runs the simulator on random scenarios, one per seed. tools/sim builds and calls this program.
 //
-//   sim_seeds [--seed N] [--count N] [--seconds N] [--parallel N] [--go-on] [--loud] [--twice]
+//   sim_seeds [--seed N] [--count N] [--seconds N] [--parallel N] [--go-on] [--loud] [--twice | --traces]
 //
-// Without --seed they are seeds that nobody has lived before: from the time in ms on.
+// The first seed defaults to the current time in ms. The time limit defaults to 60 s, or to none if --count
+// is given. The first failing seed ends the run (unless --go-on) and is printed with a command to replay it.
+// An invariant that was never exercised in a long run is a failure too.
 //
-// The first seed that fails ends it (--go-on: all are lived), with the command that replays it. --twice
-// lives each seed twice and compares: one seed is one life, to the last byte. A rule that was never put to
-// the test in all those lives is a failure too.
+// --twice runs each seed twice and checks that the traces are identical. --traces prints only one
+// "seed trace-hash" line per seed, in seed order, so that two versions of the code can be compared with diff.
 #include "tests/sim/lives.h"
 #include "tests/sim/sim_rule.h"
 
 #include <getopt.h>
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -123,6 +125,28 @@ static int live_all(struct lives *lives, bool twice)
     return is_well ? 0 : 1;
 }
 
+static void record_trace(void *context, uint64_t seed, const struct sim_world_result *result)
+{
+    struct tally *tally = context;
+    tally->traces[seed - tally->first] = result->trace;
+    if (result->failure[0])
+        fprintf(stderr, "sim: seed %llu FAILED: %s\n", (unsigned long long)seed, result->failure);
+}
+
+static int print_traces(struct lives *lives)
+{
+    struct tally tally = {.first = lives->first};
+    uint64_t failed;
+    tally.traces = base_alloc((size_t)lives->count, sizeof *tally.traces);
+    lives->goes_on = true;
+    setenv("SIM_QUIET", "1", 1);
+    uint64_t done = lives_run(lives, record_trace, &tally, &failed);
+    for (uint64_t i = 0; i < done; i++)
+        printf("%llu %016llx\n", (unsigned long long)(lives->first + i), (unsigned long long)tally.traces[i]);
+    free(tally.traces);
+    return failed ? 1 : 0;
+}
+
 static uint64_t draw_seed(void)
 {
     struct timespec now;
@@ -132,13 +156,17 @@ static uint64_t draw_seed(void)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"seed", required_argument, NULL, 's'},    {"count", required_argument, NULL, 'c'},
-        {"seconds", required_argument, NULL, 't'}, {"parallel", required_argument, NULL, 'p'},
-        {"go-on", no_argument, NULL, 'g'},         {"loud", no_argument, NULL, 'l'},
-        {"twice", no_argument, NULL, '2'},         {0}};
-    struct lives lives = {.first = draw_seed(), .count = UINT64_MAX, .seconds = 60, .parallel = 1};
-    bool twice = false;
+    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
+                                            {"count", required_argument, NULL, 'c'},
+                                            {"seconds", required_argument, NULL, 't'},
+                                            {"parallel", required_argument, NULL, 'p'},
+                                            {"go-on", no_argument, NULL, 'g'},
+                                            {"loud", no_argument, NULL, 'l'},
+                                            {"twice", no_argument, NULL, '2'},
+                                            {"traces", no_argument, NULL, 'r'},
+                                            {0}};
+    struct lives lives = {.first = draw_seed(), .count = UINT64_MAX, .seconds = -1, .parallel = 1};
+    bool twice = false, traces = false;
     int option;
     while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
         if (option == 's')
@@ -155,13 +183,17 @@ int main(int argc, char **argv)
             setenv("SIM_LOUD", "1", 1);
         else if (option == '2')
             twice = true;
+        else if (option == 'r')
+            traces = true;
         else
             return 2;
     }
-    if (twice && lives.count == UINT64_MAX) {
-        fprintf(stderr, "sim_seeds: --twice needs a --count\n");
+    if ((twice || traces) && lives.count == UINT64_MAX) {
+        fprintf(stderr, "sim_seeds: --twice and --traces need --count\n");
         return 2;
     }
+    if (lives.seconds < 0)
+        lives.seconds = lives.count == UINT64_MAX ? 60 : HUGE_VAL;
     setvbuf(stdout, NULL, _IOLBF, 0);
-    return live_all(&lives, twice);
+    return traces ? print_traces(&lives) : live_all(&lives, twice);
 }
