@@ -174,8 +174,10 @@ static void a_foreign_owner_is_refused_with_the_command_to_type(void **state)
 {
     struct world *world = *state;
     struct agent_dir second;
-    if (geteuid() != 0)
+    if (geteuid() != 0) {
+        print_message("needs root\n");
         skip();
+    }
     assert_int_equal(fchownat(world->dir.directory, "runner", 12345, 12345, 0), 0);
     assert_int_equal(agent_dir_open(&second, world->path), AGENT_DIR_REFUSED);
     assert_non_null(strstr(second.why, "belongs to uid 12345: type chown -R 0 "));

@@ -294,8 +294,10 @@ static void a_full_disk_is_given_the_ballast(void **state)
         _exit(fill_a_small_disk(*state));
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFEXITED(status));
-    if (WEXITSTATUS(status) == 99)
+    if (WEXITSTATUS(status) == 99) {
+        print_message("cannot mount a tmpfs\n");
         skip();
+    }
     assert_int_equal(WEXITSTATUS(status), 0);
 }
 

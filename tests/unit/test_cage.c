@@ -266,8 +266,10 @@ static void the_time_of_an_orphan_counts(void **state)
 static void a_cgroup_counts_one_that_left_the_session(void **state)
 {
     struct support_runner *runner = *state;
-    if (!has_cgroups(runner))
+    if (!has_cgroups(runner)) {
+        print_message("cannot create cgroups\n");
         skip();
+    }
     struct definition definition =
         support_runner_definition(runner, "escaped", "mkfifo done; (setsid " SPIN " >done &); cat done");
     definition.memory_limit_bytes = 1 << 30;
@@ -287,8 +289,10 @@ static void memory_and_bytes_written_are_counted(void **state)
     getrusage(RUSAGE_CHILDREN, &before);
     assert_int_equal(system(command), 0);
     getrusage(RUSAGE_CHILDREN, &after);
-    if (after.ru_oublock - before.ru_oublock < (8 << 20) / 512)
-        skip(); // the folder is in memory, and the kernel counts nothing
+    if (after.ru_oublock - before.ru_oublock < (8 << 20) / 512) {
+        print_message("the kernel counts no I/O for the temporary directory\n");
+        skip();
+    }
     assert_true(ended->written_bytes >= 8 << 20);
 }
 

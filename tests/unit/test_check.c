@@ -175,8 +175,10 @@ static void ends_that_nobody_stores_stop_new_starts(void **state)
 static void an_agent_that_is_not_root_becomes_nobody_else(void **state)
 {
     struct world *world = *state;
-    if (geteuid() != 0)
+    if (geteuid() != 0) {
+        print_message("needs root\n");
         skip();
+    }
     assert_int_equal(seteuid(getpwnam("nobody")->pw_uid), 0);
     denied(world, 2, "cannot become another user");
     assert_int_equal(seteuid(0), 0);

@@ -150,8 +150,10 @@ static void started_by_root_it_becomes_the_owner_of_net(void **state)
     static const char *const arguments[] = {"go"};
     const struct passwd *nobody = getpwnam("nobody");
     char expected[64];
-    if (geteuid() != 0 || !nobody)
+    if (geteuid() != 0 || !nobody) {
+        print_message("needs root and the user `nobody`\n");
         skip();
+    }
     world->dir.network_user = nobody->pw_uid;
     world->dir.network_group = nobody->pw_gid;
     assert_int_equal(fchown(world->dir.net, nobody->pw_uid, nobody->pw_gid), 0);

@@ -426,8 +426,10 @@ static void killing_the_group_reaches_a_grandchild(void **state)
 static void root_becomes_the_user_with_the_users_groups(void **state)
 {
     struct world *world = *state;
-    if (geteuid() != 0)
+    if (geteuid() != 0) {
+        print_message("needs root\n");
         skip();
+    }
     world->request.account = account_find(&world->accounts, "nobody", 1);
     world->request.directory = "/";
     assert_non_null(world->request.account);
@@ -443,8 +445,10 @@ static void the_folder_is_opened_with_the_rights_of_the_user(void **state)
 {
     struct world *world = *state;
     const char *const argv[] = {"true", NULL};
-    if (geteuid() != 0)
+    if (geteuid() != 0) {
+        print_message("needs root\n");
         skip();
+    }
     assert_int_equal(chmod(world->path, 0700), 0);
     world->request.account = account_find(&world->accounts, "nobody", 1);
     assert_false(start(world, argv));
