@@ -6,11 +6,13 @@
 #   KATYDID_BINARY    the program under test (default: of the dev preset)
 #   KATYDID_FULL      "1": counts as large as the project's claims (tools/measure)
 #   KATYDID_ROUNDS    one count for every test that goes in rounds
+#   KATYDID_SEED      the seed of random choices (default: 1; a new one with KATYDID_FULL)
 #   KATYDID_RESULTS   a file to which measured figures are added, one JSON object a line
 #   KATYDID_PATIENCE  how many times longer than usual to wait before giving up
 import concurrent.futures
 import json
 import os
+import random
 import re
 import shutil
 import signal
@@ -37,6 +39,14 @@ def count(small, full):
     if "KATYDID_ROUNDS" in os.environ:
         return int(os.environ["KATYDID_ROUNDS"])
     return full if os.environ.get("KATYDID_FULL") == "1" else small
+
+
+def seeded_random():
+    """A random generator whose seed is printed, and is fixed except in a full-size run."""
+    default = random.randrange(1 << 32) if os.environ.get("KATYDID_FULL") == "1" else 1
+    seed = int(os.environ.get("KATYDID_SEED", default))
+    print(f"KATYDID_SEED={seed}")
+    return random.Random(seed)
 
 
 def wait_until(condition, seconds, what):

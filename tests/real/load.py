@@ -1,5 +1,4 @@
 # load.py - somebody who adds, pauses and removes jobs all the time, and notes what was acknowledged.
-import random
 import threading
 
 import fleet
@@ -11,6 +10,7 @@ class Load(threading.Thread):
     def __init__(self, *nodes):
         super().__init__(daemon=True)
         self.nodes, self.stopping = nodes, threading.Event()
+        self.random = fleet.seeded_random()
         self.added, self.unclear, self.paused, self.removed = set(), set(), set(), set()
 
     def run(self):
@@ -25,7 +25,7 @@ class Load(threading.Thread):
         else:
             self.unclear.add(name)  # it may have been taken before the agent died
             return
-        kind = random.randrange(4)
+        kind = self.random.randrange(4)
         if kind == 0 and self.try_to("pause", name):
             self.paused.add(name)
         elif kind == 1:
@@ -33,7 +33,7 @@ class Load(threading.Thread):
             (self.removed if self.try_to("rm", name) else self.unclear).add(name)
 
     def try_to(self, *arguments):
-        return random.choice(self.nodes).run(*arguments, status=None).returncode == fleet.DONE
+        return self.random.choice(self.nodes).run(*arguments, status=None).returncode == fleet.DONE
 
     def finish(self):
         self.stopping.set()

@@ -92,7 +92,7 @@ class Nonsense(story.Story):
             with self.subTest(text=text[:80]):
                 self.check_line(self.node.run("apply", "-", *fleet.USER, stdin=text, status=None), words)
         with open(self.fleet.path("noise.yaml"), "wb") as file:
-            file.write(os.urandom(100000))
+            file.write(random.Random(1).randbytes(100000))
         self.check_line(self.node.run("apply", self.fleet.path("noise.yaml"), status=None), [])
         self.check_unharmed()
 

@@ -13,6 +13,7 @@ import tempfile
 import unittest
 
 import fleet
+import story
 
 LINES = 1000
 MINUTES = ["0", "*/5", "17", "5-55/10", "0,30", "*", "59"]
@@ -167,4 +168,4 @@ def needs_quotes(text):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    story.main()

@@ -161,9 +161,7 @@ class Ranges(story.Story):
 
 class Killing(story.Story):
     def test_nothing_acknowledged_is_lost(self):
-        seed = int(os.environ.get("KATYDID_SEED", str(random.randrange(1 << 32))))
-        print(f"KATYDID_SEED={seed}")
-        chance = random.Random(seed)
+        chance = fleet.seeded_random()
         node, mark = self.fleet.first_node(), trio.Mark(self.fleet.path("mark"))
         node.add("tick", "--every", "1s", "--shell", mark.line)
         node.add("long", "--every", "3s", "--busy", "skip", "--shell", "echo begin; sleep 2; echo end")

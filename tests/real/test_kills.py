@@ -1,7 +1,5 @@
 # test_kills.py - nodes of a fleet are killed at any moment, under load: nothing acknowledged is lost.
 import json
-import os
-import random
 import time
 
 import fleet
@@ -14,9 +12,7 @@ import trio
 
 class Kills(trio.Story):
     def test_nothing_acknowledged_is_lost(self):
-        seed = int(os.environ.get("KATYDID_SEED", str(random.randrange(1 << 32))))
-        print(f"KATYDID_SEED={seed}")
-        self.chance, self.back_at, self.told = random.Random(seed), {}, {}
+        self.chance, self.back_at, self.told = fleet.seeded_random(), {}, {}
         self.tick = self.mark("tick")
         self.nodes[0].add("tick", "--every", "1s", "--shell", self.tick.line)
         self.nodes[1].add("long", "--every", "3s", "--shell", "echo begin; sleep 2; echo end")

@@ -1,6 +1,4 @@
 # test_moves.py - planned moves under a job that is due every second: nothing missed, nothing doubled.
-import os
-import random
 import time
 
 import fleet
@@ -11,9 +9,7 @@ import trio
 
 class Moves(trio.Story):
     def test_drain_and_undo_lose_nothing(self):
-        seed = int(os.environ.get("KATYDID_SEED", str(random.randrange(1 << 32))))
-        print(f"KATYDID_SEED={seed}")
-        self.chance = random.Random(seed)
+        self.chance = fleet.seeded_random()
         self.tick, self.work = self.mark("tick"), self.mark("work")
         self.nodes[0].add("tick", "--every", "1s", "--shell", self.tick.line)
         self.nodes[0].add("work", "--every", "2s", "--shell", f"{self.work.line}; sleep 0.7")

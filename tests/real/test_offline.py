@@ -7,6 +7,7 @@ import time
 import unittest
 
 import fleet
+import story
 
 JOBS = """katydid: 1
 defaults: {zone: Europe/Berlin, user: ops}
@@ -193,4 +194,4 @@ jobs:
 
 
 if __name__ == "__main__":
-    unittest.main()
+    story.main()
