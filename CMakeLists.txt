@@ -20,27 +20,27 @@ include(packages) # the libraries from Debian, as PkgConfig:: targets
 include(protobuf) # protobuf_c_library(): generated code, free of house warnings
 
 # The layers, lowest first. A layer sees only what it links; tests/check/ proves it with nm.
-file(GLOB proto_sources CONFIGURE_DEPENDS proto/*.c)
-file(GLOB proto_messages CONFIGURE_DEPENDS proto/*.proto)
+file(GLOB_RECURSE proto_sources CONFIGURE_DEPENDS proto/*.c)
+file(GLOB_RECURSE proto_messages CONFIGURE_DEPENDS proto/*.proto)
 add_library(proto STATIC ${proto_sources})
 protobuf_c_library(proto_generated ${proto_messages})
 target_link_libraries(proto PUBLIC house PkgConfig::sodium PRIVATE proto_generated PkgConfig::protobuf_c)
 
-file(GLOB crdt_sources CONFIGURE_DEPENDS crdt/*.c)
+file(GLOB_RECURSE crdt_sources CONFIGURE_DEPENDS crdt/*.c)
 add_library(crdt STATIC ${crdt_sources})
 target_link_libraries(crdt PUBLIC proto)
 
-file(GLOB gossip_sources CONFIGURE_DEPENDS gossip/*.c)
+file(GLOB_RECURSE gossip_sources CONFIGURE_DEPENDS gossip/*.c)
 add_library(gossip STATIC ${gossip_sources})
 target_link_libraries(gossip PUBLIC proto)
 
-file(GLOB_RECURSE core_sources CONFIGURE_DEPENDS node/core/*.c)
+file(GLOB_RECURSE core_sources CONFIGURE_DEPENDS node/calendar/*.c node/ledger/*.c node/core/*.c)
 add_library(core STATIC ${core_sources})
 target_link_libraries(core PUBLIC crdt gossip proto)
 
 include(page) # the web page, as the library `page`
 
-file(GLOB_RECURSE io_sources CONFIGURE_DEPENDS node/io/*.c)
+file(GLOB_RECURSE io_sources CONFIGURE_DEPENDS node/os/*.c node/runner/*.c node/io/*.c)
 add_library(io STATIC ${io_sources})
 target_compile_definitions(io PRIVATE _GNU_SOURCE KATYDID_VERSION="${PROJECT_VERSION}")
 # A clock that shows an earlier time than this is wrong (node/core/self/clock.h). Reproducible builds say when.

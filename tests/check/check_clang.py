@@ -1,9 +1,8 @@
-# check_clang.py - the second compiler has nothing to warn of.
+# check_clang.py - clang, the second compiler, has no warnings for any of our C files.
 #
 #   check_clang.py BUILD_DIR
 #
-# Every file of ours is read by clang with the flags it was built with. Warnings come from reading; to make
-# code of it all, and link three hundred programs that nobody runs, would take five times as long.
+# Each file is only parsed, with the flags of the build. A full build with clang takes five times as long.
 import json
 import os
 import shlex
@@ -13,20 +12,25 @@ import sys
 import tree
 
 
-def complaint_of(entry):
-    words = shlex.split(entry["command"])
-    flags = [word for word in words[1:words.index("-o")] if word != "-Wno-maybe-uninitialized"]  # gcc's
-    answer = subprocess.run(["clang", *flags, "-Werror", "-fsyntax-only", entry["file"]], cwd=entry["directory"],
-                            input="int planted(void) { int a; return a; }\n", capture_output=True, text=True, check=False)
-    return answer.stderr if answer.returncode else None
+def compile_flags(build):
+    """Maps the absolute path of each of our C files to its compiler flags. Generated code has no -Wall."""
+    with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as file:
+        commands = {entry["file"]: shlex.split(entry["command"]) for entry in json.load(file)}
+    return {path: [word for word in words[1:words.index("-o")] if word != "-Wno-maybe-uninitialized"]  # gcc only
+            for path, words in commands.items() if "-Wall" in words}
 
 
-def main():
-    with open(os.path.join(sys.argv[1], "compile_commands.json"), encoding="utf-8") as file:
-        entries = list({entry["file"]: entry for entry in json.load(file) if "-Wall" in entry["command"]}.values())
-    planted = {**entries[0], "command": entries[0]["command"].replace(" -o ", " -x c -o "), "file": "-"}
-    assert "uninitialized" in complaint_of(planted)
-    tree.end("clang", list(filter(None, map(complaint_of, entries))), len(entries))
+def warnings_of(path, flags, stdin=""):
+    result = subprocess.run(["clang", *flags, "-Werror", "-fsyntax-only", "-x", "c", path], input=stdin,
+                            capture_output=True, text=True, check=False)
+    return result.stderr if result.returncode else ""
 
 
-main()
+def main(build):
+    files = compile_flags(build)
+    assert "uninitialized" in warnings_of("-", next(iter(files.values())), "int planted(void) { int a; return a; }\n")
+    tree.end("clang", list(filter(None, map(warnings_of, files, files.values()))), len(files))
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])

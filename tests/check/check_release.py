@@ -35,7 +35,7 @@ def names_in(binary):
 def main():
     folder = os.environ.get("KATYDID_RELEASE")
     if not folder:
-        print("KATYDID_RELEASE does not name a release build; tools/test makes one")
+        print("KATYDID_RELEASE does not name a release build; tools/test --slow makes one")
         sys.exit(SKIP)
     release, testing = os.path.join(folder, "katydid"), os.path.join(sys.argv[1], "katydid")
     breaches, checked = check_symbols.breaches_in(folder)

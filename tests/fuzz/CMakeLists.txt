@@ -1,6 +1,9 @@
 # One target per fuzz_*.c. With the fuzz preset: libFuzzer programs. Otherwise: programs that replay
 # corpus/<name>/ and mutations of it; ctest names them fuzz.<name>.
-file(GLOB fuzz_targets CONFIGURE_DEPENDS fuzz_*.c)
+file(GLOB_RECURSE fuzz_targets CONFIGURE_DEPENDS fuzz_*.c)
+add_library(fuzz_replay OBJECT replay.c)
+target_compile_definitions(fuzz_replay PRIVATE _GNU_SOURCE)
+target_link_libraries(fuzz_replay PRIVATE io)
 foreach(source ${fuzz_targets})
     get_filename_component(stem "${source}" NAME_WE)
     string(REGEX REPLACE "^fuzz_" "" name "${stem}")
@@ -8,13 +11,13 @@ foreach(source ${fuzz_targets})
         add_executable(${stem} "${source}")
         target_link_options(${stem} PRIVATE -fsanitize=fuzzer)
     else()
-        add_executable(${stem} "${source}" replay.c)
+        add_executable(${stem} "${source}")
+        target_link_libraries(${stem} PRIVATE fuzz_replay)
         set(replayed "${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name}")
-        if(name STREQUAL "inside") # each input costs a fleet some virtual time
+        if(name STREQUAL "inside") # fewer mutations: each input runs a simulated fleet
             list(APPEND replayed 1 200)
         endif()
-        add_test(NAME fuzz.${name} COMMAND ${stem} ${replayed})
-        set_tests_properties(fuzz.${name} PROPERTIES LABELS unit TIMEOUT 600)
+        katydid_test(fuzz.${name} PROGRAM ${stem} ${replayed})
     endif()
     target_compile_definitions(${stem} PRIVATE _GNU_SOURCE)
     target_link_libraries(${stem} PRIVATE cli io core)

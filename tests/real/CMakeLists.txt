@@ -1,15 +1,15 @@
-# One program per test_*.py, watching real agents from outside; ctest names it real.<name>. They wait more than
-# they compute, so they begin early, and tools/test keeps places beside them for tests that compute.
-add_executable(liar liar.c liar_link.c liar_lies.c liar_pester.c liar_sign.c liar_push.c liar_runner.c)
+# One test per test_NAME.py, which observes real agents from outside; ctest calls it real.NAME.
+# Each takes one slot of the resource `fleets`, by which tools/test limits how many run at a time.
+file(GLOB_RECURSE liar_sources CONFIGURE_DEPENDS liar*.c)
+add_executable(liar ${liar_sources})
 target_compile_definitions(liar PRIVATE _GNU_SOURCE)
 target_link_libraries(liar PRIVATE cli io core)
 
-file(GLOB stories CONFIGURE_DEPENDS test_*.py)
-foreach(story ${stories})
-    get_filename_component(name "${story}" NAME_WE)
-    string(REGEX REPLACE "^test_" "" name "${name}")
-    add_test(NAME real.${name} COMMAND /usr/bin/python3 -B "${story}")
-    set_tests_properties(real.${name} PROPERTIES LABELS real COST 90 TIMEOUT 900 SKIP_RETURN_CODE 77
-        RESOURCE_GROUPS fleets:1 ENVIRONMENT
-        "KATYDID_BINARY=$<TARGET_FILE:katydid>;KATYDID_LIAR=$<TARGET_FILE:liar>;KATYDID_TIME_LIMIT_S=870;KATYDID_PATIENCE=4")
+set(environment KATYDID_BINARY=$<TARGET_FILE:katydid> KATYDID_LIAR=$<TARGET_FILE:liar>
+                KATYDID_TIME_LIMIT_S=870 KATYDID_PATIENCE=4)
+file(GLOB_RECURSE cases CONFIGURE_DEPENDS RELATIVE "${CMAKE_SOURCE_DIR}/tests" test_*.py)
+foreach(source ${cases})
+    test_name(name "${source}" test ${cases})
+    katydid_test(real.${name} NEEDS katydid liar COMMAND ${python} "${CMAKE_SOURCE_DIR}/tests/${source}")
+    set_tests_properties(real.${name} PROPERTIES RESOURCE_GROUPS fleets:1 ENVIRONMENT "${environment}")
 endforeach()

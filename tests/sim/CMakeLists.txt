@@ -1,20 +1,21 @@
-# The simulator, and one program per story_*.c; ctest names it sim.<stem>. Adding a story is adding a file.
-file(GLOB sim_sources CONFIGURE_DEPENDS sim*.c story.c)
+# One program per scenario file; ctest calls it sim.NAME. The other C files are the simulator library, except for
+# those that the programs at the end of this file name.
+set(prefix story)
+file(GLOB_RECURSE scenarios CONFIGURE_DEPENDS RELATIVE "${CMAKE_SOURCE_DIR}/tests" ${prefix}_*.c)
+file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS *.c)
+list(FILTER sim_sources EXCLUDE REGEX "/(${prefix}_[^/]*|cheap|lives|planted|plants|seeds|steps)\\.c$")
 add_library(sim STATIC ${sim_sources})
 target_link_libraries(sim PUBLIC unit_support io core PkgConfig::sqlite PkgConfig::cmocka)
 target_compile_definitions(sim PUBLIC _GNU_SOURCE)
-file(GLOB stories CONFIGURE_DEPENDS story_*.c)
-foreach(source ${stories})
-    get_filename_component(stem "${source}" NAME_WE)
-    string(REGEX REPLACE "^story_" "" name "${stem}")
-    add_executable(${stem} "${source}")
-    target_link_libraries(${stem} PRIVATE sim)
-    add_program_test(sim.${name} ${stem})
-    set_tests_properties(sim.${name} PROPERTIES LABELS sim COST 50 TIMEOUT 600)
+foreach(source ${scenarios})
+    test_name(name "${source}" ${prefix} ${scenarios})
+    add_executable(${prefix}_${name} "${CMAKE_SOURCE_DIR}/tests/${source}")
+    target_link_libraries(${prefix}_${name} PRIVATE sim)
+    katydid_test(sim.${name} NICE PROGRAM ${prefix}_${name})
 endforeach()
+target_link_options(${prefix}_repair PRIVATE LINKER:--wrap=links_send) # counts the messages sent
 
-# Lives made up from seeds that nobody has lived before, as many as fit into a minute; one that fails is printed with
-# the command that replays it. They have cheap cryptography (cheap.c), linked in place of the real one.
+# Fast stand-ins for cryptography and compression, for simulations that would spend minutes on signatures.
 set(cheap crypto_generichash_init crypto_generichash_update crypto_generichash_final
           crypto_generichash_blake2b_init crypto_generichash_blake2b_update crypto_generichash_blake2b_final
           crypto_sign_detached crypto_sign_verify_detached
@@ -23,27 +24,28 @@ set(cheap crypto_generichash_init crypto_generichash_update crypto_generichash_f
           crypto_aead_xchacha20poly1305_ietf_encrypt crypto_aead_xchacha20poly1305_ietf_decrypt
           ZSTD_compress)
 list(TRANSFORM cheap PREPEND "LINKER:--wrap=")
-add_library(lives OBJECT lives.c cheap.c)
-target_compile_definitions(lives PUBLIC _GNU_SOURCE)
-target_link_libraries(lives PUBLIC sim)
-target_link_options(lives PUBLIC ${cheap})
-target_sources(story_many PRIVATE cheap.c) # so many nodes would compute signatures for minutes
-target_link_options(story_many PRIVATE ${cheap})
-target_sources(story_news PRIVATE cheap.c) # and so many hours
-target_link_options(story_news PRIVATE ${cheap})
-target_sources(story_metrics PRIVATE cheap.c)
-target_link_options(story_metrics PRIVATE ${cheap})
-target_link_options(story_repair PRIVATE LINKER:--wrap=links_send) # counts what is said
+add_library(sim_cheap OBJECT cheap.c)
+target_link_libraries(sim_cheap PUBLIC sim)
+target_link_options(sim_cheap PUBLIC ${cheap})
+target_sources(sim_cheap INTERFACE $<TARGET_OBJECTS:sim_cheap>)
+foreach(name many metrics news)
+    target_link_libraries(${prefix}_${name} PRIVATE sim_cheap)
+endforeach()
+
+# Random scenarios. The seeds and their number are fixed, so that every run of the suite tests the same ones;
+# tools/sim tries new seeds.
+add_library(lives OBJECT lives.c)
+target_link_libraries(lives PUBLIC sim_cheap)
 add_executable(sim_seeds seeds.c)
 target_link_libraries(sim_seeds PRIVATE lives)
-add_test(NAME sim.seeds COMMAND sim_seeds --count 50 --seconds 60 --parallel 2)
-add_test(NAME sim.replay COMMAND sim_seeds --seed 1 --twice --count 5 --seconds 20)
-set_tests_properties(sim.seeds sim.replay PROPERTIES LABELS sim TIMEOUT 900) # some are long
-add_executable(sim_steps steps.c cheap.c)
-target_link_libraries(sim_steps PRIVATE sim)
-target_link_options(sim_steps PRIVATE ${cheap} LINKER:--wrap=core_step)
+katydid_test(sim.seeds NICE PROGRAM sim_seeds --seed 1 --count 50 --parallel 2)
+katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 
-# Mistakes planted in the core, linked over its functions: the simulator must find each.
+add_executable(sim_steps steps.c)
+target_link_libraries(sim_steps PRIVATE sim_cheap)
+target_link_options(sim_steps PRIVATE LINKER:--wrap=core_step)
+
+# Known bugs, injected by wrapping these functions of the core. The simulator must find each of them.
 set(planted core_step envelope_verify_next table_add table_job_is_paused known_find due_next jobs_add_pending
             history_status takeover_start fleet_is_gone takeover_drop_all takeover_asked outbox_write_meta
             ledger_writer_claim known_mark_running judge_acked claims_compare replication_record anti_entropy_tick
@@ -55,5 +57,4 @@ list(TRANSFORM planted PREPEND "LINKER:--wrap=")
 add_executable(sim_planted planted.c plants.c)
 target_link_libraries(sim_planted PRIVATE lives)
 target_link_options(sim_planted PRIVATE ${planted})
-add_program_test(sim.planted sim_planted --quick --count 200 --parallel 2)
-set_tests_properties(sim.planted PROPERTIES LABELS sim TIMEOUT 600)
+katydid_test(sim.planted NICE PROGRAM sim_planted --quick --count 200 --parallel 2)

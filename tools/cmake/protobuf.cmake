@@ -1,17 +1,18 @@
-# protobuf.cmake - runs protoc-c and makes one library of what it writes.
-# Headers land in <build>/generated/proto/, so a codec includes "proto/table.pb-c.h".
+# protobuf.cmake - runs protoc-c and builds the generated code as one library.
+# <build>/generated mirrors the source tree: the header for proto/x.proto is included as "proto/x.pb-c.h".
 find_program(PROTOC_C protoc-c REQUIRED)
 function(protobuf_c_library name)
     set(out "${CMAKE_BINARY_DIR}/generated")
-    file(MAKE_DIRECTORY "${out}/proto")
+    file(MAKE_DIRECTORY "${out}")
     set(sources)
     foreach(message ${ARGN})
-        get_filename_component(stem "${message}" NAME_WE)
+        file(RELATIVE_PATH stem "${CMAKE_SOURCE_DIR}" "${message}")
+        cmake_path(REMOVE_EXTENSION stem)
         add_custom_command(
-            OUTPUT "${out}/proto/${stem}.pb-c.c" "${out}/proto/${stem}.pb-c.h"
+            OUTPUT "${out}/${stem}.pb-c.c" "${out}/${stem}.pb-c.h"
             COMMAND "${PROTOC_C}" "--c_out=${out}" "--proto_path=${CMAKE_SOURCE_DIR}" "${message}"
             DEPENDS "${message}" VERBATIM)
-        list(APPEND sources "${out}/proto/${stem}.pb-c.c")
+        list(APPEND sources "${out}/${stem}.pb-c.c")
     endforeach()
     add_library(${name} STATIC ${sources})
     target_include_directories(${name} PUBLIC "${out}")

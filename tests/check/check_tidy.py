@@ -1,0 +1,55 @@
+# check_tidy.py - clang-tidy's bug checks, as chosen in .clang-tidy, find nothing in the product.
+#
+#   check_tidy.py BUILD_DIR [FILE...]
+#
+# $CLANG_TIDY names another version of the program. The check first proves on planted bugs that it can fail.
+import concurrent.futures
+import os
+import subprocess
+import sys
+import tempfile
+
+import check_clang
+import tree
+
+PRODUCT = ("proto/", "crdt/", "gossip/", "node/")
+# The static analyzer's default of 225,000 nodes per function would take many times as long.
+ANALYZER = ["-Xclang", "-analyzer-config", "-Xclang", "mode=shallow,max-nodes=10000"]
+PLANTED = """#include <stdlib.h>
+#include <string.h>
+int planted(char *p, const char *a, const char *b)
+{
+    free(p);
+    return strcmp(a, b) == -1 ? *p : 0;
+}
+"""
+
+
+def findings_in(path, flags):
+    # Compiler warnings are the job of check_clang.py, and the sanitizers' flags change nothing here.
+    flags = [flag for flag in flags if not flag.startswith(("-W", "-f"))]
+    result = subprocess.run([os.environ.get("CLANG_TIDY", "clang-tidy"), "--quiet",
+                             f"--config-file={tree.ROOT}/.clang-tidy", path, "--", *flags, *ANALYZER],
+                            capture_output=True, text=True, check=False)
+    return (result.stdout or result.stderr or f"{path}: exit status {result.returncode}") if result.returncode else ""
+
+
+def self_test(flags):
+    with tempfile.NamedTemporaryFile("w", suffix=".c") as file:
+        print(PLANTED, file=file, flush=True)
+        findings = findings_in(file.name, flags)
+    for check in ("bugprone-suspicious-string-compare", "clang-analyzer-unix.Malloc"):
+        assert check in findings, f"{check} missed a planted bug:\n{findings}"
+
+
+def main(build, *chosen):
+    files = check_clang.compile_flags(build)
+    paths = [os.path.abspath(path) for path in chosen]
+    paths = paths or [path for path in files if os.path.relpath(path, tree.ROOT).startswith(PRODUCT)]
+    self_test(files[paths[0]])
+    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+        findings = list(filter(None, pool.map(lambda path: findings_in(path, files[path]), paths)))
+    tree.end("tidy", findings, len(paths))
+
+
+main(*sys.argv[1:])
