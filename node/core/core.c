@@ -267,6 +267,20 @@ static void finish_loading(struct core *core)
     become_ready(core);
 }
 
+// Handles a row from the disk or the end of a query. Query id 0 is the initial load at startup.
+static void read_result(struct core *core, const struct event *event)
+{
+    if (event->kind == EVENT_ROW && event->is.row.query)
+        query_router_row(core, event->is.row.query, &event->is.row.row);
+    else if (event->kind == EVENT_ROW)
+        load_row(core, &event->is.row.row);
+    else if (event->is.rows_done.query)
+        query_router_done(core, event->is.rows_done.query, event->is.rows_done.failed,
+                          event->is.rows_done.more);
+    else
+        finish_loading(core);
+}
+
 static void step(struct core *core, const struct event *event)
 {
     switch (event->kind) {
@@ -274,17 +288,8 @@ static void step(struct core *core, const struct event *event)
         boot(core, &event->is.boot);
         return;
     case EVENT_ROW:
-        if (event->is.row.query)
-            query_router_row(core, event->is.row.query, &event->is.row.row);
-        else
-            load_row(core, &event->is.row.row);
-        return;
     case EVENT_ROWS_DONE:
-        if (event->is.rows_done.query)
-            query_router_done(core, event->is.rows_done.query, event->is.rows_done.failed,
-                              event->is.rows_done.more);
-        else
-            finish_loading(core);
+        read_result(core, event);
         return;
     case EVENT_DEADLINE:
         return; // what is due is looked for after every event
