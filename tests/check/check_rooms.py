@@ -25,7 +25,7 @@ ORDER = [
                           "replication client cause run schedule trigger ownership intake api inbox+core+core_setup+state"),
     *modules("node/io", "capacity+clock+file+file_update+gap+memory+notice+socket+worker+zone_source+store/ballast"),
     *modules("node/io/runner", "disk sandbox trust exec when ../watch+watches authorize bequest+succession ."),
-    *modules("node/io", "store feed+control_server http ."),
+    *modules("node/io", "store json feed+control_server http ."),
     *modules("node/cli", "command+command_group+nearest output command_line job agent notify doctor commands+."),
     ["node/main"],
 ]
