@@ -1,13 +1,13 @@
 # skip_report.py - copies ctest's output, and inserts before its summary what was not run and what was skipped.
 #
-#   ctest --output-junit RESULTS ... | skip_report.py BUILD_DIR RESULTS [--count-only]
+#   ctest --output-junit RESULTS ... | skip_report.py LISTING RESULTS [--count-only]
 #
+# LISTING is the output of `ctest --show-only=json-v1`, which names all tests.
 # ctest sees only whole programs. Test cases skipped inside a program are found in its output: a cmocka test
 # prints the reason just before skip(), and a Python test prints "skipped: CASE: REASON".
 import json
 import os
 import re
-import subprocess
 import sys
 import textwrap
 from xml.etree import ElementTree
@@ -28,10 +28,11 @@ def skips_in(output, is_skipped):
     return skips or ([last_line(output)] if is_skipped else [])
 
 
-def print_not_run(build, ran, is_count_only):
-    listing = subprocess.run(["ctest", "--test-dir", build, "--show-only=json-v1"], check=True, capture_output=True)
+def print_not_run(listing, ran, is_count_only):
+    with open(listing, encoding="utf-8") as file:
+        tests = json.load(file)["tests"]
     groups = {}
-    for test in json.loads(listing.stdout)["tests"]:
+    for test in tests:
         if test["name"] not in ran:
             labels = next(entry["value"] for entry in test["properties"] if entry["name"] == "LABELS")
             groups.setdefault("tools/test --slow" if "slow" in labels else "tools/test", []).append(test["name"])
@@ -41,9 +42,9 @@ def print_not_run(build, ran, is_count_only):
             print(textwrap.indent(textwrap.fill(" ".join(sorted(names)), 106), "    "))
 
 
-def print_report(build, results, is_count_only):
+def print_report(listing, results, is_count_only):
     cases = list(ElementTree.parse(results).iter("testcase"))
-    print_not_run(build, {case.get("name") for case in cases}, is_count_only)
+    print_not_run(listing, {case.get("name") for case in cases}, is_count_only)
     skips = [f"{case.get('name')}: {skip}" for case in cases
              for skip in skips_in(case.findtext("system-out", ""), case.find("skipped") is not None)]
     print(f"Skipped: {len(skips)}", *sorted(skips), sep="\n    ", end="\n\n", flush=True)
@@ -57,7 +58,7 @@ def self_test():
     assert not skips_in("checking\n", False)
 
 
-def main(build, results, *options):
+def main(listing, results, *options):
     self_test()
     summary = b""
     for line in sys.stdin.buffer:
@@ -68,7 +69,7 @@ def main(build, results, *options):
             sys.stdout.flush()
     try:
         if os.path.exists(results):
-            print_report(build, results, "--count-only" in options)
+            print_report(listing, results, "--count-only" in options)
     finally:
         sys.stdout.buffer.write(summary)
 
