@@ -255,7 +255,7 @@ static void compare(struct wire *wire, struct arena *arena, struct message_compa
         compare->jobs = arena_take(arena, LIMIT_COMPARED_JOB_COUNT_MAX, sizeof *compare->jobs);
         wire_check(wire, compare->jobs != NULL);
     }
-    for (size_t i = 0; !wire->failed && i < compare->count; i++) {
+    for (size_t i = 0; compare->jobs && !wire->failed && i < compare->count; i++) {
         struct message_compare_job *job = &compare->jobs[i];
         WIRE_NUMBER(wire, job->index, 2);
         WIRE_NUMBER(wire, job->from_ms, 8);

@@ -131,7 +131,7 @@ static bool find_value(const char *text, const char *word, char *out, size_t roo
 {
     size_t word_size = strlen(word);
     for (const char *line = text; line && *line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL) {
-        if (strncmp(line, word, word_size) || line[word_size] != ' ')
+        if (strncmp(line, word, word_size) != 0 || line[word_size] != ' ')
             continue;
         const char *value = line + word_size + 1;
         size_t size = strcspn(value, "\r\n");

@@ -34,7 +34,7 @@ static uint64_t size_of_files(int directory, const char *part)
     int folder = openat(directory, part, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     DIR *list = folder < 0 ? NULL : fdopendir(folder);
     while (list && (entry = readdir(list))) {
-        if (!fstatat(dirfd(list), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) && S_ISREG(status.st_mode))
+        if (!fstatat(folder, entry->d_name, &status, AT_SYMLINK_NOFOLLOW) && S_ISREG(status.st_mode))
             size_bytes += (uint64_t)status.st_blocks * 512;
     }
     if (list)

@@ -152,9 +152,9 @@ const char *carried_find_variable(const struct carried_job *job, const char *nam
 bool carried_read_size(const char *text, uint64_t base, uint64_t *ret_bytes)
 {
     const uint64_t max_bytes = UINT64_C(1) << 44;
-    char *end;
+    char *end = NULL;
     double plain = ascii_is_digit(*text) ? strtod(text, &end) : 0; // Kubernetes allows "129e6"
-    bool is_plain = plain >= 1 && !*end && plain <= (double)max_bytes;
+    bool is_plain = end && !*end && plain >= 1 && plain <= (double)max_bytes;
     uint64_t bytes = is_plain ? (uint64_t)plain : resources_parse_size(text, base, max_bytes);
     if (bytes)
         *ret_bytes = bytes;

@@ -81,6 +81,7 @@ bool unit_value_span(const char *value, uint64_t *ret_ms)
         total_ms += number * unit_ms(value, size);
         value += size + strspn(value + size, SPACES);
     } while (*value);
+    // NOLINTNEXTLINE(bugprone-incorrect-roundings): total_ms is never negative
     *ret_ms = total_ms < (double)LIMIT_PERIOD_MS_MAX ? (uint64_t)(total_ms + 0.5) : LIMIT_PERIOD_MS_MAX;
     return true;
 }

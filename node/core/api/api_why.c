@@ -431,7 +431,7 @@ static int64_t newest_ms(const struct api *api, const struct answer *answer, con
     int64_t told_ms = due ? MAX_OF(due->last_due_ms, history_time_ms(due)) : 0;
     const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
     const struct control_why why = nearest(definition ? job : NULL, api->self->wall_ms + 1);
-    if (why.before_ms > told_ms && why.before_ms > stamp_wall_ms(job->spec.since))
+    if (job && why.before_ms > told_ms && why.before_ms > stamp_wall_ms(job->spec.since))
         return why.before_ms;
     return due ? history_time_ms(due) : api->self->wall_ms;
 }

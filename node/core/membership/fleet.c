@@ -66,7 +66,7 @@ void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes 
 {
     struct rumor_words news = {
         .key = id->hash, .urgent = true, .is_vital = envelope.data[0] == ENVELOPE_AUTHORITY};
-    bool fits = envelope.size <= LIMIT_RUMOUR_RECORD_SIZE_MAX && envelope.size <= RUMOR_SIZE_MAX;
+    bool fits = envelope.size <= MIN_OF((size_t)LIMIT_RUMOUR_RECORD_SIZE_MAX, (size_t)RUMOR_SIZE_MAX);
     news.class = fits ? FLEET_CLASS_RECORD : FLEET_CLASS_ID;
     news.data = fits ? envelope : bytes_of(id->hash.b, sizeof id->hash.b);
     if (from)

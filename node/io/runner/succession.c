@@ -250,7 +250,8 @@ bool succession_is_heir(void)
 bool succession_inherit(struct succession *succession)
 {
     struct buffer encoded = {0};
-    int file = atoi(getenv(VARIABLE));
+    const char *number = getenv(VARIABLE);
+    int file = number ? atoi(number) : -1;
     unsetenv(VARIABLE);
     bool is_read = file > STDERR_FILENO && file_read(file, SIZE_MAX - 1, &encoded) == 0 &&
                    bequest_decode(buffer_view(&encoded), &succession->state);

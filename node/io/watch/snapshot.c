@@ -29,14 +29,15 @@ static int compare_names(const void *a, const void *b)
 static void read_folder(DIR *folder, const char *pattern, struct snapshot *snapshot)
 {
     const struct dirent *item;
-    while ((item = readdir(folder))) {
+    int descriptor = dirfd(folder);
+    while (descriptor >= 0 && (item = readdir(folder))) {
         struct stat status;
         bool is_self = strcmp(item->d_name, ".") == 0 || strcmp(item->d_name, "..") == 0;
         if (is_self || (pattern && !name_fits(pattern, item->d_name)))
             continue;
         if (snapshot->count == SNAPSHOT_COUNT_MAX)
             return;
-        if (fstatat(dirfd(folder), item->d_name, &status, AT_SYMLINK_NOFOLLOW) == 0)
+        if (fstatat(descriptor, item->d_name, &status, AT_SYMLINK_NOFOLLOW) == 0)
             add(snapshot, item->d_name, &status);
         else if (errno != ENOENT)
             snapshot->problem = errno;

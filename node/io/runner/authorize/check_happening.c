@@ -209,7 +209,7 @@ static int judge_upstream(struct check *check, const struct definition_trigger *
     const struct evidence *evidence = check->world->evidence;
     const struct upstream_trigger of = {check->occurrence.job, trigger, check->start->trigger};
     const struct shown_cause *shown = shown_find_cause(&evidence->shown, &check->start->cause_record);
-    struct upstream_end ends[LIMIT_UPSTREAM_COUNT_MAX];
+    struct upstream_end ends[LIMIT_UPSTREAM_COUNT_MAX] = {0};
     struct hash cause;
     int64_t ended_ms = 0;
     size_t count = trigger->all ? trigger->job_count : 1;

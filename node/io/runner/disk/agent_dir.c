@@ -346,7 +346,8 @@ int agent_dir_give_net(struct agent_dir *dir)
     if (agent_dir_has_own_network_user(dir))
         return 0;
     choose_network_user(dir);
-    DIR *folder = fdopendir(openat(dir->net, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    int descriptor = openat(dir->net, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *folder = descriptor < 0 ? NULL : fdopendir(descriptor);
     bool is_given = folder != NULL;
     for (const struct dirent *entry; is_given && (entry = readdir(folder));)
         is_given = give_file(dir, entry->d_name);
