@@ -145,7 +145,7 @@ static const struct codec_field RUN_FIELDS[] = {
     CODEC_TEXT(7, struct control_run, owner, LIMIT_TEXT_SIZE_MAX),
     CODEC_TEXT(8, struct control_run, node, LIMIT_TEXT_SIZE_MAX),
     CODEC_NUMBER(9, struct control_run, status, 0, LEDGER_OK),
-    CODEC_TEXT(10, struct control_run, reason, LIMIT_TEXT_SIZE_MAX),
+    CODEC_REASON(10, struct control_run, reason),
     CODEC_ANY(11, struct control_run, claimed_ms),
     CODEC_ANY(12, struct control_run, started_ms),
     CODEC_ANY(13, struct control_run, ended_ms),

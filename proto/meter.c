@@ -3,30 +3,31 @@
 #include <string.h>
 
 #include "proto/message.h"
+#include "proto/reason.h"
 
-// The first that fits counts. What a person noted with a pause may have any of the later phrases.
+// Each outcome ends with a row of REASON_CLASS_OTHER, which counts the rest.
 const struct meter_reason meter_reasons[] = {
-    {LEDGER_OK, "", NULL},
-    {LEDGER_FAILED, "pattern", " pattern is "},
-    {LEDGER_FAILED, "memory_limit", "killed: memory limit"},
-    {LEDGER_FAILED, "signal", "signal "},
-    {LEDGER_FAILED, "exit", NULL},
-    {LEDGER_TIMEOUT, "total_limit", "its total limit"},
-    {LEDGER_TIMEOUT, "time_limit", NULL},
-    {LEDGER_CANCELLED, "", NULL},
-    {LEDGER_LOST, "", NULL},
-    {LEDGER_SKIPPED, "paused_itself", "paused itself"},
-    {LEDGER_SKIPPED, "paused", "paused"},
-    {LEDGER_SKIPPED, "busy", "busy: "},
-    {LEDGER_SKIPPED, "blackout", "blackout"},
-    {LEDGER_SKIPPED, "wait_limit", "wait limit: "},
-    {LEDGER_SKIPPED, "drained", "drained"},
-    {LEDGER_SKIPPED, "other", NULL},
-    {LEDGER_MISSED, "no_node", "no node "},
-    {LEDGER_MISSED, "other", NULL},
-    {LEDGER_BLOCKED, "no_node", "no eligible node"},
-    {LEDGER_BLOCKED, "other", NULL},
-    {LEDGER_DENIED, "", NULL},
+    {LEDGER_OK, "", REASON_CLASS_OTHER},
+    {LEDGER_FAILED, "pattern", REASON_CLASS_PATTERN},
+    {LEDGER_FAILED, "memory_limit", REASON_CLASS_MEMORY_LIMIT},
+    {LEDGER_FAILED, "signal", REASON_CLASS_SIGNAL},
+    {LEDGER_FAILED, "exit", REASON_CLASS_OTHER},
+    {LEDGER_TIMEOUT, "total_limit", REASON_CLASS_TOTAL_LIMIT},
+    {LEDGER_TIMEOUT, "time_limit", REASON_CLASS_OTHER},
+    {LEDGER_CANCELLED, "", REASON_CLASS_OTHER},
+    {LEDGER_LOST, "", REASON_CLASS_OTHER},
+    {LEDGER_SKIPPED, "paused_itself", REASON_CLASS_SELF_PAUSED},
+    {LEDGER_SKIPPED, "paused", REASON_CLASS_PAUSED},
+    {LEDGER_SKIPPED, "busy", REASON_CLASS_BUSY},
+    {LEDGER_SKIPPED, "blackout", REASON_CLASS_BLACKOUT},
+    {LEDGER_SKIPPED, "drained", REASON_CLASS_DRAINED},
+    {LEDGER_SKIPPED, "other", REASON_CLASS_OTHER},
+    {LEDGER_MISSED, "no_node", REASON_CLASS_NO_NODE},
+    {LEDGER_MISSED, "wait_limit", REASON_CLASS_WAIT_LIMIT},
+    {LEDGER_MISSED, "other", REASON_CLASS_OTHER},
+    {LEDGER_BLOCKED, "no_node", REASON_CLASS_NO_NODE},
+    {LEDGER_BLOCKED, "other", REASON_CLASS_OTHER},
+    {LEDGER_DENIED, "", REASON_CLASS_OTHER},
 };
 
 const uint32_t meter_bounds_ms[] = {5, 10, 25, 100, 250, 1000, 5000, 15000, 60000, 300000, 1800000};
@@ -37,11 +38,12 @@ const char *const meter_class_names[] = {
     [METER_OTHER] = "other",
 };
 
-uint64_t *meter_outcome(struct meter *meter, enum ledger_status outcome, const char *words)
+uint64_t *meter_outcome(struct meter *meter, enum ledger_status outcome, const char *packed)
 {
+    enum reason_class class = reason_class(packed);
     const struct meter_reason *reason = meter_reasons;
     assert(outcome > LEDGER_OPEN && outcome <= LEDGER_OK);
-    while (reason->outcome != outcome || (reason->phrase && !strstr(words, reason->phrase)))
+    while (reason->outcome != outcome || (reason->class && reason->class != class))
         reason++;
     return &meter->outcomes[reason - meter_reasons];
 }
@@ -50,7 +52,7 @@ size_t meter_reason_index(enum ledger_status outcome, const char *name)
 {
     const struct meter_reason *reason = meter_reasons;
     assert(outcome > LEDGER_OPEN && outcome <= LEDGER_OK);
-    while (reason->outcome != outcome || (reason->phrase && strcmp(name, reason->name) != 0))
+    while (reason->outcome != outcome || (reason->class && strcmp(name, reason->name) != 0))
         reason++;
     return (size_t)(reason - meter_reasons);
 }

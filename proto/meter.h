@@ -14,8 +14,8 @@ enum {
 
 struct meter_reason {
     enum ledger_status outcome;
-    const char *name;   // "": the outcome has but one
-    const char *phrase; // that the words of the ledger have; NULL: all that is left of the outcome
+    const char *name; // "": the outcome has but one
+    uint8_t class;    // enum reason_class
 };
 extern const struct meter_reason meter_reasons[METER_REASON_COUNT];
 extern const uint32_t meter_bounds_ms[METER_BUCKET_COUNT - 1]; // the last bucket has none
@@ -40,8 +40,8 @@ struct meter {
     uint64_t sent_bytes[METER_CLASS_COUNT], received_bytes[METER_CLASS_COUNT];
 };
 
-// The counter of an outcome, which is not LEDGER_OPEN, by the reason as the ledger words it.
-uint64_t *meter_outcome(struct meter *meter, enum ledger_status outcome, const char *words);
+// Returns the counter for an outcome (not LEDGER_OPEN) and its packed reason.
+uint64_t *meter_outcome(struct meter *meter, enum ledger_status outcome, const char *packed);
 // By name. One of a later build is counted with the rest.
 size_t meter_reason_index(enum ledger_status outcome, const char *name);
 enum meter_class meter_class_named(const char *name);

@@ -246,24 +246,6 @@ struct reason reason_pack(enum reason_code code, size_t count, const struct reas
     return reason;
 }
 
-void reason_set_list(struct reason *reason, const char *text, va_list arguments)
-{
-    char plain[2 * REASON_ARGUMENT_SIZE];
-    vsnprintf(plain, sizeof plain, text, arguments);
-    *reason = (struct reason){0};
-    append_text(reason, plain);
-    reason->packed[159] = 0;
-    name_trim(reason->packed);
-}
-
-void reason_set(struct reason *reason, const char *text, ...)
-{
-    va_list arguments;
-    va_start(arguments, text);
-    reason_set_list(reason, text, arguments);
-    va_end(arguments);
-}
-
 // ---- English ----
 
 struct rendering {

@@ -42,10 +42,7 @@ enum reason_code {
 };
 
 struct reason { // zeroed: no reason
-    union {
-        char packed[REASON_SIZE];
-        char text[REASON_SIZE];
-    };
+    char packed[REASON_SIZE];
 };
 
 struct reason_text {
@@ -95,9 +92,6 @@ void reason_add_json(const char *packed, struct buffer *out);
 // Makes the renderer garble every letter and digit, so that tests can show that nothing depends on wording.
 void reason_scramble(bool is_on);
 #endif
-
-PRINTF_LIKE(2, 3) void reason_set(struct reason *reason, const char *text, ...);
-PRINTF_LIKE(2, 0) void reason_set_list(struct reason *reason, const char *text, va_list arguments);
 
 // ---- the implementation of reason_make ----
 

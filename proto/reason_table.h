@@ -5,7 +5,9 @@
 #ifndef PROTO_REASON_TABLE_H
 #define PROTO_REASON_TABLE_H
 
+#include "proto/reason_table_job.h"
 #include "proto/reason_table_log.h"
+#include "proto/reason_table_runner.h"
 
 // Groups codes that programs treat alike.
 enum reason_class {
@@ -24,13 +26,6 @@ enum reason_class {
     REASON_CLASS_DENIED,  // a job problem for which due times are recorded as denied
 };
 
-// clang-format off
-#define REASON_TABLE(ROW) REASON_TABLE_RUN(ROW) REASON_TABLE_LOG(ROW)
-
-#define REASON_TABLE_RUN(ROW) \
-    ROW(DRAINED, DRAINED, "the node is drained") \
-    ROW(PAUSED, PAUSED, "paused[ by {user}][ until {until:time}][: {note}][ (the first of {count:number} pauses)]") \
-    ROW(WAIT_LIMIT_GROUP, WAIT_LIMIT, "wait limit: waited {limit:duration} for group {group}")
-// clang-format on
+#define REASON_TABLE(ROW) REASON_TABLE_JOB(ROW) REASON_TABLE_RUNNER(ROW) REASON_TABLE_LOG(ROW)
 
 #endif

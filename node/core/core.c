@@ -38,6 +38,7 @@
 #include "node/core/trigger/dependency_trigger.h"
 #include "node/core/trigger/triggers.h"
 #include "proto/heap.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -143,7 +144,7 @@ static void floor_frame(struct core *core, const struct frame *frame)
     char id[2 * HASH_SIZE + 1];
     hex_encode(frame->record.b, HASH_SIZE, id);
     outbox_notice(&core->self.outbox, EFFECT_WARNING, "the runner refuses record %.12s: %s", id,
-                  frame->reason);
+                  reason_text(frame->reason).text);
 }
 
 // The runner tells times by what the clock showed then: what it shows now, or what it did before it was

@@ -10,6 +10,7 @@
 #include "node/io/clock.h"
 #include "node/io/runner/runner.h"
 #include "node/io/runner/sandbox/child.h"
+#include "proto/reason.h"
 #include "tests/real/liar.h"
 
 enum {
@@ -52,7 +53,7 @@ static void feed(struct link *link, const char *path)
     say(link, &(struct frame){.kind = FRAME_RECORD, .data = buffer_view(&envelope)});
     if (!hear(link, 1u << FRAME_FLOOR, PATIENCE_MS, &answer))
         liar_fail("the runner does not judge %s", path);
-    printf("record: %s%s\n", answer.ok ? "accepted" : "refused: ", answer.reason);
+    printf("record: %s%s\n", answer.ok ? "accepted" : "refused: ", reason_text(answer.reason).text);
     buffer_deinit(&envelope);
 }
 
@@ -82,7 +83,7 @@ static void try(struct link *link, const char *id)
     if (is_needed && !hear_of(link, &start, WAIT_MS, &answer))
         puts("start: not started, no such definition");
     else if (answer.kind == FRAME_DENIED)
-        printf("start: denied by rule %d: %s\n", answer.rule, answer.reason);
+        printf("start: denied by rule %d: %s\n", answer.rule, reason_text(answer.reason).text);
     else
         puts("start: started");
 }

@@ -41,7 +41,7 @@ class Caged(story.Story):
     def check_memory_limit(self):
         answer = self.run_job("glutton", "--memory-limit", "64M", "--shell", GLUTTON, status=fleet.FAILED)
         self.assertEqual(answer["reason"], "killed: memory limit 64 MB" if self.offers("memory by cgroup")
-                         else "exit 1; it had a memory limit of 64 MB a process")
+                         else "exit 1; the memory limit was 64 MB per process")
         self.assertEqual(self.run_job("modest", "--memory-limit", "512M", "--shell", GLUTTON)["outcome"], "ok")
 
     def cage_a_sleeper(self):
@@ -66,20 +66,20 @@ class Limits(Caged):
     def test_a_swarm_stops_at_the_process_limit_or_that_is_said(self):
         if os.geteuid() == 0 and not self.offers("processes by cgroup"):
             answer = self.run_job("free", "--process-limit", "10", "--shell", SWARM)
-            self.assertEqual(answer["reason"], "process limit not enforced: no cgroup for it here")
+            self.assertEqual(answer["reason"], "process limit not enforced: no cgroup is available")
         if not self.offers("processes by cgroup") and os.geteuid() != 0:
             self.skipTest("the rlimit counts all that this user starts and ends meanwhile")
         user = ("--user", "daemon") if os.geteuid() == 0 else ()
         self.node.run("add", "swarm", "--every", "30d", *user, "--process-limit", "10", "--shell", SWARM)
         answer = self.node.ask("run", "swarm", "--wait", status=fleet.FAILED)
-        self.assertRegex(answer["reason"], "process limit 10 was reached|it had a process limit of 10")
+        self.assertRegex(answer["reason"], "process limit 10 was reached|the process limit was 10")
         self.assertLess(max(int(word) for word in self.output("swarm").split() if word.isdigit()), 10)
 
     def test_a_run_is_slowed_down_or_that_is_said(self):
         spin = "until read a b c d e f g h i j k l m u s rest </proc/$$/stat; [ $((u + s)) -ge 20 ]; do :; done"
         answer = self.run_job("slow", "--cpu-limit", "0.1", "--shell", f"date +%s.%N; {spin}; date +%s.%N")
         if not self.offers("cpu by cgroup"):
-            self.assertEqual(answer["reason"], "cpu limit not enforced: no cgroup for it here")
+            self.assertEqual(answer["reason"], "cpu limit not enforced: no cgroup is available")
             return
         began, ended = map(float, self.output("slow").split())
         self.assertGreater(ended - began, 1.2)

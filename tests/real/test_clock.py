@@ -102,7 +102,7 @@ class FalseTimes(story.Story):
         def problems():
             return one.run("status", status=None).stdout  # its network process begins anew meanwhile
 
-        fleet.wait_until(lambda: "job tick: denied: term of its signer is dated far ahead" in problems(), 90, "it is noticed")
+        fleet.wait_until(lambda: "job tick: denied: the signer's key is dated far in the future" in problems(), 90, "it is noticed")
         self.assertIn("operator sam is not valid: it was granted while a clock was far ahead", problems())
         self.assertIn("postdated", one.run("key", "list").stdout)
         self.assertIn("far ahead", one.run("--operator", key, "rm", "tick", status=fleet.FAILED).stderr)

@@ -70,13 +70,13 @@ class Sensors(Conditions):
         flag, noted = self.fleet.path("flag"), self.fleet.path("pid")
         hangs = self.order("hangs", "--when", f"command=sleep 600 & echo $! > {noted}; wait")
         waits = self.order("waits", "--when", 'command=test -e "$FLAG"', "--env", f"FLAG={flag}", "--wait-limit", "1h")
-        self.wait_told("waits", "the command of its condition exits with 1")
+        self.wait_told("waits", "the condition command exited with 1")
         self.assertRegex(self.outcome("never", "--when", "command=echo no; exit 3", "--wait-limit", "2s"),
                          r"^skipped: .* exits with 3|^missed: wait limit")  # the latter where the machine stalls
         self.assertFalse(self.one.ended("waits"))
         os.mkdir(flag)
         self.assertRegex(self.end_of("waits", waits), "^ok")
-        self.assertRegex(self.end_of("hangs", hangs), "^skipped: .* did not end within 10s")
+        self.assertRegex(self.end_of("hangs", hangs), "^skipped: .* did not finish within 10s")
         with open(noted, encoding="ascii") as file:
             pid = int(file.read())
         fleet.wait_until(lambda: not processes.is_running(pid), 30, "what the command started is gone")

@@ -181,7 +181,7 @@ class Jobs(Case):
         for job in ("second", "member", "picky"):
             one.run("run", job)
         self.wait_for(one, r"^second is late on one, which is at capacity: .*behind hog", r"^member is late on one: .*group disk",
-                      r"^picky is \S+ late .*: it waited for a condition: .*exits with 1")
+                      r"^picky is \S+ late .*: it waited for a condition: .*exited with 1")
         open(gate, "w", encoding="utf-8").close()
         self.wait_for(one, r"^second was \S+ late .*: one was at capacity; it waited \S+ behind hog",
                       r"^member was \S+ late .*: it waited \S+ for group disk, behind holder",
@@ -191,7 +191,7 @@ class Jobs(Case):
         one, count = self.fleet.first_node(), fleet.count(30, 10000)
         self.apply(one, "".join(f"  j{i}: {{every: 30d, node: gone, shell: 'true'}}\n" for i in range(count)) +
                    "".join(f"  k{i}: {{every: 30d, node: gone{i}, shell: 'true'}}\n" for i in range(12)))
-        self.wait_for(one, rf"^j0 and {count - 1} more jobs will not run: .*gone is no member",
+        self.wait_for(one, rf"^j0 and {count - 1} more jobs will not run: .*gone is not in the fleet",
                       r"^and 3 more jobs failed or cannot run", seconds=120)
         begun = time.monotonic()
         self.assertIn("the causes for 3 jobs", self.doctor(one)["not_looked_at"])
@@ -295,7 +295,7 @@ class Machine(Case):
         self.assertEqual(self.wait_for(one, r"^the clock of two is 20\S* behind this one")["on"], "two")
         self.assertIn("UDP and TCP from here to 1 node", self.doctor(one)["well"])
         one.add("blind", "--file", "/no/such/file", "--node", "two", "--", "true")
-        self.wait_for(one, r"^blind will not run: another node reports: waits for /no/such/file[^`]*$", job=["blind"])
+        self.wait_for(one, r"^blind will not run: another node reports: waiting for /no/such/file[^`]*$", job=["blind"])
         self.assertNotIn("not due", self.read(one, "blind"))
         two.run("drain")
         self.assertEqual(self.wait_for(one, r"^two accepts no work: it is drained")["on"], "two")
@@ -409,7 +409,7 @@ class Nodes(Case):
         self.wait_for(one, r"^two has been offline .* accepts TCP connections: its agent is hung", seconds=90)
         for pid in (two.runner, *processes.descendants_of(two.runner)):
             processes.send(pid, signal.SIGKILL)
-        self.wait_for(one, r"^two has been offline .*: the machine is up, but no agent is listening", r"^pinned will not run: .*two is away",
+        self.wait_for(one, r"^two has been offline .*: the machine is up, but no agent is listening", r"^pinned will not run: .*two is offline",
                       r"^cut failed .*lost", r"^the log of cut .* may be incomplete: two went down",
                       r"^heir was \S+ late .* one had to take over")
         self.assertIn("runs and logs on two (unreachable)", self.doctor(one)["not_looked_at"])

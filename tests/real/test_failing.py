@@ -59,7 +59,7 @@ class Failing(story.Story):
     def test_a_pattern_decides_whatever_the_exit_code(self):
         self.assertEqual(self.run_job("good", "--success-pattern", "done", "--shell", "echo done >&2; exit 3")["outcome"], "ok")
         answer = self.run_job("quiet", "--success-pattern", "done", "--", "true", status=fleet.FAILED)
-        self.assertEqual(answer["reason"], "its success pattern is not in its output")
+        self.assertEqual(answer["reason"], "the output does not match the success pattern")
 
     def test_a_pattern_is_found_in_a_flood_across_two_restarts(self):
         gate = self.fleet.path("gate")
@@ -73,7 +73,7 @@ class Failing(story.Story):
             self.node.wait_ready()
             os.remove(path)
         fleet.wait_until(lambda: self.node.ended("loud"), 60, "it has ended")
-        self.assertEqual(self.node.ended("loud")[0]["reason"], "its failure pattern is in its output")
+        self.assertEqual(self.node.ended("loud")[0]["reason"], "the output matches the failure pattern")
         self.assertNotIn("ERROR", self.node.run("logs", "loud").stdout)
 
 

@@ -100,7 +100,7 @@ class Files(story.Story):
         missing = os.path.join(self.folder, "later")
         self.one.run("add", "ingest", "--file", missing, "--file-match", "*.csv", "--spread", "all", "--user", "root",
                      "--quiet-for", "100ms", "--shell", SAYS)
-        said = f"waits for {missing}: no such directory"
+        said = f"waiting for {missing}: no such directory"
         self.wait_problem("ingest", said)
         self.assertIn(said, self.one.run("status", status=None).stdout)
         self.assertIn(said, self.one.run("jobs").stdout)

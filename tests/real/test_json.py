@@ -120,7 +120,8 @@ class OneSchema(story.Story):
         for item in printed:
             if kind in ("run", "why") and item["queue"] and item["queue"]["state"] == "waiting":
                 # The command line makes a second request for the position in the queue, and uses it as the reason.
-                item["reason"] = next(other["reason"] for other in answered if other["run"] == item["run"])
+                same = next(other for other in answered if other["run"] == item["run"])
+                item.update({key: same[key] for key in ("reason", "reason_code", "reason_clauses")})
         self.assertEqual(stable(printed, cli_only), stable(sorted(answered, key=order)), path)
         for item in answered:
             self.assert_described(item, self.schemas[kind])

@@ -62,7 +62,7 @@ class Output(story.Story):
         self.node.add("missing", "--every", "1s", "--", "/no/such/command")
         fleet.wait_until(lambda: len(self.node.ended("missing", "failed")) >= 6, 90, "six due times have failed")
         self.node.run("pause", "missing")
-        busy = [row for row in self.node.ended("missing", "skipped") if "busy" in row["reason"]]
+        busy = [row for row in self.node.ended("missing", "skipped") if row["reason_code"] in ("busy_running", "busy_queued")]
         self.assertLess(sum(row["count"] for row in busy), 6)  # a machine may stand still; each start cost two
 
     def test_a_file_that_is_no_program_is_a_failure_with_its_reason(self):

@@ -102,7 +102,7 @@ class Starting(story.Story):
     def test_a_directory_without_a_node_says_what_to_type(self):
         os.remove(os.path.join(self.node.directory, "runner", "pin"))
         said = self.refusal(*self.listening())
-        for words in ("no node lives here", "katydid init", "katydid join"):
+        for words in ("no node is set up here", "katydid init", "katydid join"):
             self.assertIn(words, said)
 
     def test_who_leaves_unheard_is_told_so(self):

@@ -99,7 +99,7 @@ class Words(story.Story):
                              ((*add, "x", "rsync", "-a"), "if it belongs to `rsync`, put -- before that"),
                              ((*add, "x", "--cron", "daily", "--", "true"), "did you mean @daily?"),
                              ((*add, "a", "--after", "bakcup", "--", "true"), "did you mean backup?"),
-                             ((*add, "b", "--node", "nsa", "--", "true"), "nsa is no member; did you mean nas?"),
+                             ((*add, "b", "--node", "nsa", "--", "true"), "nsa is not in the fleet; did you mean nas?"),
                              ((*add, "c", "--where", "role=storrage", "--", "true"), "did you mean role=storage?"),
                              (("label", "nas", "role=storrage"), "c may run there now"),
                              (("label", "nas", "role-"), "c may no longer run there"),
@@ -112,8 +112,8 @@ class Words(story.Story):
         one = self.fleet.first_node()
         user = fleet.USER[1] if fleet.USER else os.environ["USER"]
         crlf, bare = self.script("crlf", "#!/bin/sh\r\n"), self.script("bare", "date\n")
-        cases = {"crlf": (f"run: [{crlf}]", "end as on Windows"),
-                 "crlf-by-shell": (f"shell: {crlf} >/dev/null", "end as on Windows"),
+        cases = {"crlf": (f"run: [{crlf}]", "Windows line endings"),
+                 "crlf-by-shell": (f"shell: {crlf} >/dev/null", "Windows line endings"),
                  "bare": (f"run: [{bare}]", "has no first line like #!/bin/sh"),
                  "python": (f"run: [{self.script('py', '#!/usr/bin/env python9')}]", "written for python9, which is not on one"),
                  "mode": (f"run: [{self.script('mode', '#!/bin/sh', 0o644)}]", "chmod +x"),
@@ -125,15 +125,15 @@ class Words(story.Story):
                  "well": ("run: [date]", None)}
         jobs = "".join(f"  {name}: {{every: 1w, {keys}}}\n" for name, (keys, _) in cases.items())
         said = one.run("apply", "-", "--user", user, stdin=f"katydid: 1\njobs:\n{jobs}").stderr
-        notes = dict(line.split(": ", 2)[1:] for line in said.splitlines() if "far is no member" not in line)
+        notes = dict(line.split(": ", 2)[1:] for line in said.splitlines() if "far is not in the fleet" not in line)
         self.assertEqual(set(notes), {name for name, (_, note) in cases.items() if note})
         for name, note in notes.items():
             self.assertIn(cases[name][1], note)
         self.assertIn("a script needs a first line", one.run("run", "bare", "--wait", status=fleet.FAILED).stdout)
-        self.assertRegex(one.run("run", "crlf-by-shell", "--wait", status=fleet.FAILED).stdout, "exit 127: .* as on Windows")
+        self.assertRegex(one.run("run", "crlf-by-shell", "--wait", status=fleet.FAILED).stdout, "exit 127: .* Windows line endings")
         added = one.run("add", "once", "--at", "02:30", "--user", user, "--", crlf)
         self.assertRegex(added.stdout, r"\nonce .*\nnote  for every day: katydid set once --daily 02:30\n$")
-        self.assertIn("end as on Windows", added.stderr)
+        self.assertIn("Windows line endings", added.stderr)
         renamed = one.run("apply", "-", "--user", user, stdin="katydid: 1\njobs: {fine: {every: 1w, run: [date]}}")
         self.assertIn("well does what fine does and is not in the files", renamed.stderr)
 
@@ -196,7 +196,7 @@ class Words(story.Story):
             fleet.wait_until(is_noted, 60, note)
 
         self.changes = 0
-        noted("crlf on two end as on Windows", "--", crlf)
+        noted("crlf on two has Windows line endings", "--", crlf)
         noted("on two: directory: No such file or directory: /no/such", "--directory", "/no/such", "--", "true")
         if os.geteuid() == 0:
             noted("there is no user nobody2 on two", "--user", "nobody2", "--directory", "/")
@@ -242,7 +242,7 @@ class Words(story.Story):
         one.run("set", "sensor", "--node", "one")
         one.run("runs", "sensor", status=fleet.PARTIAL)
         one.run("set", "sensor", "--node", two.name)
-        shown(r"\nsensor .* \? .*\n  no eligible node: a-second is away", "jobs")
+        shown(r"\nsensor .* \? .*\n  no eligible node: a-second is offline", "jobs")
 
     def test_help_fits_and_its_job_files_are_good(self):
         one = self.fleet.node("one")

@@ -15,6 +15,7 @@
 #include "proto/ids.h"
 #include "proto/ledger.h"
 #include "proto/name.h"
+#include "proto/reason.h"
 #include "tests/sim/sim_fleet.h"
 #include "tests/sim/sim_group.h"
 #include "tests/sim/sim_job.h"
@@ -357,7 +358,7 @@ void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame
     char due[32];
     sim_say(sim, "the runner of %s denies %s, due %s, by rule %u: %s", node->identity->name,
             version ? version->job : "a job", text_of(denied->start.due_ms, due), denied->rule,
-            denied->reason);
+            reason_text(denied->reason).text);
     // Who starts in a false time may not find on its disk what its runner remembers (rule 5), and who comes
     // to believe that of others finds a retry too late.
     bool is_unborn =
@@ -370,7 +371,7 @@ void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame
     if (!sim_rule(sim, SIM_RULE_DENIED, !is_of_substance || sim->check->allows_denials))
         sim_fail(sim, "the runner of %s denies %s, due %s, attempt %u, by rule %u: %s", node->identity->name,
                  version ? version->job : "a job", text_of(denied->start.due_ms, due), denied->start.attempt,
-                 denied->rule, denied->reason);
+                 denied->rule, reason_text(denied->reason).text);
 }
 
 // Its network process died before it had the end on disk, or nobody had the time to tell this node.

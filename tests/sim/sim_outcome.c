@@ -8,6 +8,7 @@
 #include "proto/definition.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 #include "tests/sim/sim_check.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/sim_person.h"
@@ -199,7 +200,7 @@ static void read_row(struct sim *sim, const struct sim_node *node, const struct 
                 outcomes->items[i].part_claimed_ms =
                     MAX_OF(outcomes->items[i].part_claimed_ms, row->claimed_ms);
         sim_say(sim, "    %s: %s, attempt %u on %s: %s", row->part_text, ledger_status_text(row->status),
-                row->attempt, row->node, row->reason);
+                row->attempt, row->node, reason_text(row->reason).text);
         return;
     }
     outcomes->row_count++;
@@ -207,7 +208,8 @@ static void read_row(struct sim *sim, const struct sim_node *node, const struct 
         outcomes->order_by_status[row->status]++;
         return;
     }
-    if (strncmp(row->reason, "throttled: ", 11) == 0 || strncmp(row->reason, "expired: ", 9) == 0) {
+    if (reason_code(row->reason) == REASON_EVENT_THROTTLED ||
+        reason_code(row->reason) == REASON_EVENT_RATE_LIMIT) {
         outcomes->throttled_rows++;
         outcomes->throttled += (size_t)row->count;
         return;
@@ -216,7 +218,7 @@ static void read_row(struct sim *sim, const struct sim_node *node, const struct 
     sim_time_text(row->last_due_ms, last);
     sim_say(sim, "  %s: %s %s .. %s (%llu) %s, attempt %u on %s: %s", node->identity->name, row->job, first,
             last, (unsigned long long)row->count, ledger_status_text(row->status), row->attempt, row->node,
-            row->reason);
+            reason_text(row->reason).text);
     if (!sim_rule(sim, SIM_RULE_INVENTED, mark(sim, outcomes, row) || is_of_before(sim, row)))
         sim_fail(sim, "%s tells of %llu due times of %s from %s to %s, which are none", node->identity->name,
                  (unsigned long long)row->count, row->job, first, last);

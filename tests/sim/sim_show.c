@@ -6,6 +6,7 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/state.h"
 #include "proto/ids.h"
+#include "proto/reason.h"
 #include "tests/sim/sim_node.h"
 
 #include <stdio.h>
@@ -45,7 +46,7 @@ static void show_job(const struct sim *sim, struct sim_node *node, const struct 
     for (size_t i = 0; job->tenure.role == TENURE_TAKING && i < job->takeover.peer_count; i++)
         fprintf(stderr, ", asked %s%s", name_of(sim, &job->takeover.peers[i].id),
                 job->takeover.peers[i].answered ? " (answered)" : "");
-    fprintf(stderr, "%s%s\n", job->problem ? ", " : "", job->problem ? job->problem : "");
+    fprintf(stderr, "%s%s\n", job->problem ? ", " : "", reason_text(job->problem).text);
 }
 
 void sim_show_item(const struct sim_node *node, const struct event_row *row)

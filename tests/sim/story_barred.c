@@ -1,5 +1,6 @@
 // story_barred.c - blackouts and bounds of jobs without a calendar: what happens then starts nothing, and is
 // told as one stretch.
+#include "proto/reason.h"
 #include "tests/sim/story.h"
 
 #include <string.h>
@@ -28,7 +29,7 @@ struct barred_rows {
 static void count_barred(const struct control_reply *reply, void *context)
 {
     struct barred_rows *told = context;
-    if (reply->kind != CONTROL_REPLY_RUN || !strstr(reply->is.run.reason, told->reason))
+    if (reply->kind != CONTROL_REPLY_RUN || !strstr(reason_text(reply->is.run.reason).text, told->reason))
         return;
     assert_int_equal(reply->is.run.status, LEDGER_SKIPPED);
     told->rows++;
@@ -146,8 +147,8 @@ static void what_happens_outside_the_bounds_starts_nothing(void **state)
     emit(sim->nodes[0]);
     sim_run(sim, MINUTES(2));
     assert_int_equal(story_starts(sim, "roll"), 1);
-    is_told(sim, "main/roll", "before not_before", 1, 2);
-    is_told(sim, "main/roll", "after not_after", 1, 1);
+    is_told(sim, "main/roll", "not_before time", 1, 2);
+    is_told(sim, "main/roll", "not_after time", 1, 1);
     story_end(sim);
 }
 

@@ -2,6 +2,7 @@
 #include "tests/sim/story.h"
 
 #include "node/core/state.h"
+#include "proto/reason.h"
 
 #include <string.h>
 
@@ -147,8 +148,8 @@ static void nor_when_it_is_the_last_that_is_left(void **state)
     sim_run(sim, SECONDS(60));
     assert_int_equal(starts_on(sim, "work", 1), 0);
     const char *problem = jobs_find(&sim->nodes[1]->core->jobs, "main/work")->problem;
-    assert_non_null(strstr(problem, "n1 is away"));
-    assert_non_null(strstr(problem, "n2 is ruled out by not_node"));
+    assert_non_null(strstr(reason_text(problem).text, "n1 is offline"));
+    assert_non_null(strstr(reason_text(problem).text, "n2 is excluded by not_node"));
     story_end(sim);
 }
 

@@ -7,6 +7,7 @@
 #include "proto/control.h"
 #include "proto/definition.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -191,7 +192,7 @@ static void problem_of(struct sim_node *node, char out[256])
     struct control_reply reply;
     assert_true(answer->count);
     sim_answer_get(answer, 0, &arena, &reply);
-    snprintf(out, 256, "%s", reply.is.job.problem);
+    reason_copy(out, 256, reason_text(reply.is.job.problem).text);
     arena_deinit(&arena);
     sim_answer_free(answer);
 }

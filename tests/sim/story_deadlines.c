@@ -1,5 +1,6 @@
 // story_deadlines.c - jobs at one time that must not run late: whatever came between, nothing begins after
 // the deadline.
+#include "proto/reason.h"
 #include "tests/sim/story.h"
 
 #include <stdio.h>
@@ -23,7 +24,7 @@ static void take_row(const struct control_reply *reply, void *context)
     struct told_row *row = context;
     if (reply->kind != CONTROL_REPLY_RUN)
         return;
-    snprintf(row->reason, 256, "%s", reply->is.run.reason);
+    reason_copy(row->reason, 256, reason_text(reply->is.run.reason).text);
     row->count++;
 }
 

@@ -68,9 +68,10 @@ static void take_told(const struct control_reply *reply, void *context)
     char *text = ((struct told *)context)->text, *end = text + strlen(text);
     size_t room = sizeof(struct told) - strlen(text);
     if (reply->kind == CONTROL_REPLY_RUN)
-        snprintf(end, room, "%s: %s\n", ledger_status_text(reply->is.run.status), reply->is.run.reason);
+        snprintf(end, room, "%s: %s\n", ledger_status_text(reply->is.run.status),
+                 reason_text(reply->is.run.reason).text);
     if (reply->kind == CONTROL_REPLY_JOB && reply->is.job.paused)
-        snprintf(end, room, "%s\n", reply->is.job.problem);
+        snprintf(end, room, "%s\n", reason_text(reply->is.job.problem).text);
     if (reply->kind == CONTROL_REPLY_WHY)
         snprintf(end, room, "%s\n", reason_text(reply->is.why.reason).text);
     if (reply->kind == CONTROL_REPLY_STATUS && reply->is.status.problem_count)
@@ -108,8 +109,7 @@ static void the_attempt_that_runs_at_the_total_limit_is_ended(void **state)
         story_until(sim, "2026-09-22 10:10:00");
         assert_int_equal(story_starts(sim, "flaky"), 2);
         assert_in_range(sim->check->starts[1].ended_wall_ms - story_time("2026-09-22 10:05:00"), 0, 200);
-        assert_true(
-            runs_say(node, "failed: it still ran when its total limit had passed")); // as the first did
+        assert_true(runs_say(node, "failed: still running when its total limit passed")); // as the first did
         story_end(sim);
     }
 }
@@ -126,7 +126,7 @@ static void a_run_that_ignores_the_polite_signal_is_a_timeout(void **state)
     story_until(sim, "2026-09-22 10:01:35");
     sim_node_kill_network(sim->nodes[0]);
     story_until(sim, "2026-09-22 10:02:00");
-    assert_true(runs_say(sim->nodes[0], "timeout: it still ran when its total limit had passed"));
+    assert_true(runs_say(sim->nodes[0], "timeout: still running when its total limit passed"));
     story_end(sim);
 }
 
@@ -265,9 +265,9 @@ static void a_pattern_decides_whatever_the_exit_code(void **state)
     static const struct {
         const char *exit, *success, *failure, *told;
         size_t attempts;
-    } cases[] = {{"exit=1", "MARK", NULL, "ok: its success pattern is in", 1},
-                 {"exit=0", "DONE", NULL, "failed: its success pattern is not in", 2},
-                 {"exit=0", "abc", "MARK", "failed: its failure pattern is in", 2},
+    } cases[] = {{"exit=1", "MARK", NULL, "ok: the output matches the success", 1},
+                 {"exit=0", "DONE", NULL, "failed: the output does not match the success", 2},
+                 {"exit=0", "abc", "MARK", "failed: the output matches the failure", 2},
                  {"exit=0", NULL, "ERROR", "ok: \n", 1}};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct sim *sim = story_begin(16 + i, 1, "2026-09-22 10:00:20");
@@ -307,7 +307,7 @@ static void a_pattern_in_what_is_dropped_is_found_whenever_the_process_dies(void
         sim_run(sim, (uint64_t)(story_time("2026-09-22 10:01:00") - sim_wall_ms(sim)) + after_ms);
         sim_node_kill_network(sim->nodes[0]);
         story_until(sim, "2026-09-22 10:02:00");
-        assert_true(runs_say(sim->nodes[0], "failed: its failure pattern is in"));
+        assert_true(runs_say(sim->nodes[0], "failed: the output matches the failure"));
         story_end(sim);
     }
 }

@@ -10,6 +10,7 @@
 #include "proto/envelope.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 #include "tests/sim/sim_copies.h"
 #include "tests/sim/sim_fleet.h"
 #include "tests/sim/sim_liar.h"
@@ -25,7 +26,7 @@ static void put_verdict(struct sim_node *node, const struct sim_node *signer, in
                                            .last_due_ms = due_ms,
                                            .count = 1,
                                            .status = LEDGER_MISSED,
-                                           .reason = "somebody had claimed it and gave it up",
+                                           .reason = REASON_CONST(CLAIM_ABANDONED),
                                            .at_ms = due_ms + (int64_t)HOURS(24)};
     struct buffer body = {0}, envelope = {0};
     ledger_verdicts_encode(&verdict, 1, &body);

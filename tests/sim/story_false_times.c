@@ -6,6 +6,7 @@
 #include "node/core/state.h"
 #include "proto/definition.h"
 #include "proto/member.h"
+#include "proto/reason.h"
 #include "tests/sim/sim_copies.h"
 #include "tests/sim/sim_liar.h"
 
@@ -323,7 +324,7 @@ static void who_was_in_the_future_does_not_learn_of_it_from_the_others(void **st
     struct sim_node *owner = story_owner(sim, "tick");
     struct ledger_verdict verdict = {.occurrence = sim_liar_due(owner, "main/tick", sim_wall_ms(sim)),
                                      .status = LEDGER_MISSED,
-                                     .reason = "no node was there to start it",
+                                     .reason = REASON_CONST(NO_NODE),
                                      .count = 24 * 3600};
     verdict.occurrence.due_ms -= verdict.occurrence.due_ms % 1000;
     verdict.at_ms = verdict.last_due_ms = verdict.occurrence.due_ms + (int64_t)(verdict.count - 1) * 1000;
@@ -631,7 +632,7 @@ static void what_others_bring_back_decides_nothing_that_is_to_come(void **state)
                                      .last_due_ms = story_time("2026-09-22 12:04:00"),
                                      .count = 1,
                                      .status = LEDGER_MISSED,
-                                     .reason = "no node was there to start it",
+                                     .reason = REASON_CONST(NO_NODE),
                                      .at_ms = story_time("2026-09-22 14:00:00")};
     sim_node_kill_network(owner); // it takes the job again once it was told
     sim_run(sim, 300);

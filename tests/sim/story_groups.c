@@ -7,6 +7,7 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/state.h"
+#include "proto/reason.h"
 #include "tests/sim/sim_liar.h"
 #include "tests/unit/support_trust.h"
 
@@ -104,7 +105,7 @@ static void note(const struct control_reply *reply, void *context)
         told->turn = reply->is.turn;
         snprintf(told->text, sizeof told->text, "%s", reply->is.turn.behind);
     } else if (reply->kind == CONTROL_REPLY_RUN && !told->count++) {
-        snprintf(told->text, sizeof told->text, "%s", reply->is.run.reason);
+        reason_copy(told->text, sizeof told->text, reason_text(reply->is.run.reason).text);
     }
 }
 

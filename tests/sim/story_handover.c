@@ -2,6 +2,7 @@
 #include "tests/sim/story.h"
 
 #include "node/core/state.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -77,7 +78,7 @@ static void note(const struct control_reply *reply, void *context)
     told->run = reply->is.run;
     snprintf(told->node, sizeof told->node, "%s", reply->is.run.node);
     snprintf(told->owner, sizeof told->owner, "%s", reply->is.run.owner);
-    snprintf(told->reason, sizeof told->reason, "%s", reply->is.run.reason);
+    reason_copy(told->reason, sizeof told->reason, reason_text(reply->is.run.reason).text);
 }
 
 static struct told ask(struct sim *sim)
@@ -409,7 +410,7 @@ static void an_order_runs_on_the_node_it_names_or_says_that_it_is_away(void **st
                      SIM_PUT_ADDED);
     sim_run(sim, SECONDS(5));
     assert_int_equal(ask(sim).run.status, LEDGER_MISSED);
-    assert_non_null(strstr(ask(sim).reason, "is away"));
+    assert_non_null(strstr(ask(sim).reason, "is offline"));
     story_end(sim);
 }
 

@@ -6,6 +6,7 @@
 #include "proto/control.h"
 #include "proto/definition.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 #include "tests/sim/story.h"
 
 #include <string.h>
@@ -281,7 +282,7 @@ static void no_more_than_so_many_an_hour(void **state)
     assert_int_equal(story_starts(sim, "roll"), 60);
     const char *trouble = jobs_trouble(jobs_find(&node->core->jobs, "main/roll"));
     assert_non_null(trouble);
-    assert_non_null(strstr(trouble, "more than 60 events deploy* an hour"));
+    assert_non_null(strstr(reason_text(trouble).text, "more than 60 deploy* events an hour"));
     sim_run(sim, HOURS(3)); // all have started or expired
     assert_null(jobs_trouble(jobs_find(&node->core->jobs, "main/roll")));
     assert_int_equal(story_starts(sim, "roll"), 60);

@@ -165,7 +165,8 @@ struct reason_count {
 static void count_reason(const struct control_reply *reply, void *context)
 {
     struct reason_count *rows = context;
-    rows->count += reply->kind == CONTROL_REPLY_RUN && strstr(reply->is.run.reason, rows->reason);
+    rows->count +=
+        reply->kind == CONTROL_REPLY_RUN && strstr(reason_text(reply->is.run.reason).text, rows->reason);
 }
 
 // The rows of `runs` that tell of this reason.

@@ -2,6 +2,7 @@
 #include "tests/sim/story.h"
 
 #include "node/core/state.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -30,7 +31,7 @@ static void note(const struct control_reply *reply, void *context)
     if (reply->kind != CONTROL_REPLY_RUN || reply->is.run.is_part || told->count++)
         return;
     told->status = reply->is.run.status;
-    snprintf(told->reason, sizeof told->reason, "%s", reply->is.run.reason);
+    reason_copy(told->reason, sizeof told->reason, reason_text(reply->is.run.reason).text);
 }
 
 static void assert_whole(struct sim *sim, enum ledger_status status, const char *reason)
@@ -276,7 +277,7 @@ static void a_failed_canary_stops_it_until_it_is_resumed_under_another_owner(voi
     story_until(sim, "2026-09-22 10:30:00");
     assert_int_equal(story_starts(sim, "work"), 1);
     assert_whole(sim, LEDGER_FAILED,
-                 "1 of 5 nodes failed, 4 did not finish; stopped: `katydid resume work` goes on");
+                 "1 of 5 nodes failed, 4 did not finish; stopped: continue with `katydid resume work`");
     struct sim_node *owner = story_owner(sim, "work");
     sim_node_power_cut(owner);
     sim_run(sim, MINUTES(1));

@@ -3,6 +3,7 @@
 #include "tests/sim/story.h"
 
 #include "node/core/state.h"
+#include "proto/reason.h"
 #include "tests/sim/sim_liar.h"
 
 #include <stdio.h>
@@ -41,7 +42,7 @@ static void note(const struct control_reply *reply, void *context)
     if (reply->kind != CONTROL_REPLY_RUN || reply->is.run.is_part)
         return;
     told->status = reply->is.run.status;
-    snprintf(told->reason, sizeof told->reason, "%s", reply->is.run.reason);
+    reason_copy(told->reason, sizeof told->reason, reason_text(reply->is.run.reason).text);
 }
 
 static void assert_first(struct sim *sim, enum ledger_status status, const char *reason)

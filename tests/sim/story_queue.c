@@ -3,6 +3,7 @@
 #include "tests/sim/story.h"
 
 #include "node/core/state.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -51,7 +52,7 @@ static void note(const struct control_reply *reply, void *context)
         snprintf(told->text, sizeof told->text, "%s", reply->is.turn.behind);
     } else if (reply->kind == CONTROL_REPLY_RUN && !told->count++) {
         told->run = reply->is.run;
-        snprintf(told->text, sizeof told->text, "%s", reply->is.run.reason);
+        reason_copy(told->text, sizeof told->text, reason_text(reply->is.run.reason).text);
     }
 }
 
@@ -219,7 +220,7 @@ static void who_waits_beyond_its_limit_is_missed_and_who_has_none_runs_hours_lat
     sim_run(sim, MINUTES(6));
     const struct told told = ask(sim->nodes[0], CONTROL_RUNS, "main/eager");
     assert_int_equal(told.run.status, LEDGER_MISSED);
-    assert_string_equal(told.text, "wait limit: waited 5m for its turn");
+    assert_string_equal(told.text, "wait limit: waited 5m in the queue");
     assert_string_equal(ask(sim->nodes[0], CONTROL_STATUS, "").text, "");
     sim_run(sim, HOURS(1));
     assert_non_null(strstr(ask(sim->nodes[0], CONTROL_STATUS, "").text, "job patient has been queued"));
@@ -239,7 +240,7 @@ static void an_order_waits_no_longer_than_it_said(void **state)
     sim_run(sim, HOURS(2));
     assert_int_equal(story_starts(sim, "wanted"), 0);
     assert_string_equal(ask(sim->nodes[0], CONTROL_RUNS, "main/wanted").text,
-                        "its turn did not come within the time of the order");
+                        "still queued when the run request expired (`--within`)");
     story_end(sim);
 }
 
@@ -352,9 +353,10 @@ static void a_demand_goes_where_it_fits_and_says_so_when_nothing_does(void **sta
     sim_node_kill(sim->nodes[2]);
     sim_node_start(sim->nodes[2]);
     sim_run(sim, MINUTES(2));
-    assert_non_null(
-        strstr(jobs_complaint(&sim->nodes[0]->core->jobs, jobs_find(&sim->nodes[0]->core->jobs, "main/a")),
-               "n3 has less than gpu=1"));
+    assert_non_null(strstr(reason_text(jobs_complaint(&sim->nodes[0]->core->jobs,
+                                                      jobs_find(&sim->nodes[0]->core->jobs, "main/a")))
+                               .text,
+                           "n3 has less than gpu=1"));
     sim->nodes[0]->capacity.count = 2;
     sim_node_kill(sim->nodes[0]);
     sim_node_start(sim->nodes[0]);

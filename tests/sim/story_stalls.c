@@ -5,6 +5,7 @@
 #include "proto/control.h"
 #include "proto/definition.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -18,7 +19,7 @@ static void count_verdict(const struct control_reply *reply, void *context)
 {
     struct verdicts *verdicts = context;
     if (reply->kind == CONTROL_REPLY_RUN && !reply->is.run.has_run && verdicts->count++ == 0)
-        snprintf(verdicts->reason, 256, "%s", reply->is.run.reason);
+        reason_copy(verdicts->reason, 256, reason_text(reply->is.run.reason).text);
 }
 
 // Rows of the job that have no run, and the reason of the newest.
@@ -61,7 +62,7 @@ static void nobody_may_run_it_and_the_keepers_say_so(void **state)
         sim_node_power_cut(sim->nodes[2]);
         story_until(sim, "2026-09-22 11:02:00");
         assert_int_equal(verdict_rows(sim->nodes[0], "main/pinned", reason), 1);
-        assert_string_equal(reason, "no eligible node: n3 is away");
+        assert_string_equal(reason, "no eligible node: n3 is offline");
         sim_node_switch_on(sim->nodes[2]);
         sim_run(sim, MINUTES(2));
         for (size_t i = 0; i < 3; i++) {
@@ -108,7 +109,7 @@ static void a_name_nobody_has_blocks_it(void **state)
     sim_run(sim, MINUTES(10));
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(verdict_rows(sim->nodes[i], "main/pinned", reason), 1);
-        assert_string_equal(reason, "no eligible node: nas is no member");
+        assert_string_equal(reason, "no eligible node: nas is not in the fleet");
     }
     assert_int_equal(story_starts(sim, "pinned"), 0);
     sim_run(sim, HOURS(30)); // doubling, then daily: the stretch stays one
@@ -221,7 +222,7 @@ static void what_this_build_lacks_is_denied(void **state)
     story_until(sim, "2026-09-22 10:30:10");
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(verdict_rows(sim->nodes[i], "main/job", reason), 1);
-        assert_string_equal(reason, "it needs teleport, which this version has not");
+        assert_string_equal(reason, "this version does not support teleport");
     }
     job.needs = NULL;
     story_define(sim->nodes[1], &job);

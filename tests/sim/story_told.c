@@ -194,8 +194,9 @@ static void everybody_finds_the_history_in_a_large_fleet(void **state)
 
 static void take_skipped(const struct control_reply *reply, void *context)
 {
-    *(size_t *)context += reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_SKIPPED &&
-                          strstr(reply->is.run.reason, "poll ended more than 60 times in an hour");
+    *(size_t *)context +=
+        reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_SKIPPED &&
+        strstr(reason_text(reply->is.run.reason).text, "poll triggered more than 60 runs in an hour");
 }
 
 static const char *const EVERYBODY[] = {"*"};
@@ -230,9 +231,9 @@ static void one_failing_job_silences_no_other_alert(void **state)
     story_delete(sim->nodes[0], "backup");
     sim_run(sim, MINUTES(50));
     for (size_t i = 0; i < sim->node_count; i++)
-        assert_non_null(strstr(
-            status(sim->nodes[i]).text,
-            "poll ended more than 60 times in an hour: what follows is passed over; `katydid runs alert`"));
+        assert_non_null(strstr(status(sim->nodes[i]).text,
+                               "poll triggered more than 60 runs in an hour, so dependent "
+                               "runs are skipped; `katydid runs alert`"));
     sim_run(sim, MINUTES(11));
     for (size_t i = 0; i < sim->node_count; i++)
         assert_int_equal(status(sim->nodes[i]).count, 0);

@@ -93,11 +93,11 @@ static void it_names_what_no_node_has(void **state)
     story_until(sim, "2026-09-22 10:04:10");
     struct told told = why(sim->nodes[0], "main/job", "2026-09-22 10:04:00");
     assert_int_equal(told.status, LEDGER_OPEN);
-    expect_text(told.reason, "blocked: no eligible node: n2 is away");
+    expect_text(told.reason, "blocked: no eligible node: n2 is offline");
     story_until(sim, "2026-09-22 10:30:00");
     told = why(sim->nodes[2], "main/job", "2026-09-22 10:05:00");
     assert_int_equal(told.status, LEDGER_BLOCKED);
-    expect_text(told.reason, "no eligible node: n2 is away");
+    expect_text(told.reason, "no eligible node: n2 is offline");
     story_end(sim);
 }
 

@@ -65,7 +65,7 @@ static void status_of(struct sim_node *node, char text[512])
 
 static void add_job(const struct control_reply *reply, void *context)
 {
-    snprintf(context, 512, "%s", reply->is.job.problem);
+    reason_copy(context, 512, reason_text(reply->is.job.problem).text);
 }
 
 static void problem_of(struct sim_node *node, char text[512])
@@ -208,7 +208,7 @@ static void where_nobody_knows_the_zone_people_are_told(void **state)
 {
     (void)state;
     static const char all[] =
-        "no eligible node: none knows the time zone Europe/Berlin; install or update tzdata";
+        "no eligible node: no node knows the time zone Europe/Berlin; install or update tzdata";
     char text[512], expected[512];
     struct sim *sim = story_begin(203, 3, NOON);
     for (size_t i = 0; i < 3; i++)

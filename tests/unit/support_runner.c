@@ -21,6 +21,7 @@
 #include "node/io/runner/runner.h"
 #include "node/io/runner/sandbox/child.h"
 #include "node/io/runner/trust/evidence.h"
+#include "proto/reason.h"
 #include "tests/unit/support_nodes.h"
 
 enum { PATIENCE_MS = 60000 };
@@ -331,7 +332,8 @@ struct run_id support_runner_run(struct support_runner *runner, const struct fra
     const struct frame *frame = support_runner_try(runner, start);
     runner->is_unread = frame->kind == FRAME_ENDED && (frame->exit_code >= 0 || frame->signal);
     if (frame->kind != FRAME_STARTED && !runner->is_unread)
-        fprintf(stderr, "not started but %d: rule %d: %s\n", (int)frame->kind, frame->rule, frame->reason);
+        fprintf(stderr, "not started but %d: rule %d: %s\n", (int)frame->kind, frame->rule,
+                reason_text(frame->reason).text);
     must(frame->kind == FRAME_STARTED || runner->is_unread, "it did not start");
     return frame->run;
 }

@@ -1,6 +1,7 @@
 // test_account.c - a name service that does not answer holds up its own users only. This program has a
 // getpwnam_r in front of the C library's, which keeps whoever asks for the user "far" waiting.
 #include "node/io/runner/exec/account.h"
+#include "proto/reason.h"
 
 #include <dlfcn.h>
 #include <pwd.h>
@@ -43,13 +44,13 @@ static void others_are_found_while_one_is_waited_for(void **state)
     struct account_cache cache = {0};
     (void)state;
     assert_null(account_find(&cache, "far", 1));
-    assert_string_equal(cache.why, "user: the name service does not answer");
+    assert_int_equal(cache.why, REASON_USER_LOOKUP_TIMEOUT);
     assert_true(cache.is_late);
     assert_null(account_find(&cache, "far", 1 + ACCOUNT_SILENT_MS));
     assert_false(cache.is_late);
     assert_int_equal(account_find(&cache, "root", 1)->user, 0);
     assert_null(account_find(&cache, "no-such-user", 1));
-    assert_string_equal(cache.why, "user: unknown");
+    assert_int_equal(cache.why, REASON_USER_UNKNOWN);
     sem_post(&may_answer);
     assert_string_equal(find_soon(&cache, "far", 2)->name, "far");
     account_cache_deinit(&cache);

@@ -2,6 +2,7 @@
 #include "node/core/api/told.h"
 #include "node/core/client/answer.h"
 #include "proto/message.h"
+#include "proto/reason.h"
 #include "tests/unit/support_client.h"
 #include "tests/unit/support_room.h"
 
@@ -117,7 +118,8 @@ static void every_outcome_has_a_counter_whatever_its_reason(void **state)
         assert_true(at < METER_REASON_COUNT && (int)meter_reasons[at].outcome == status);
         assert_ptr_equal(meter_outcome(&meter, (enum ledger_status)status, ""), &meter.outcomes[at]);
     }
-    assert_ptr_equal(meter_outcome(&meter, LEDGER_SKIPPED, "paused by ann: busy: blackout"),
+    assert_ptr_equal(meter_outcome(&meter, LEDGER_SKIPPED,
+                                   reason_make(REASON_PAUSED, "ann", 0, "busy: blackout", 0).packed),
                      &meter.outcomes[meter_reason_index(LEDGER_SKIPPED, "paused")]);
 }
 

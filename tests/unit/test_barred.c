@@ -1,6 +1,7 @@
 // test_barred.c - what happens while its job may not run: counted, told as one stretch, never started.
 #include "node/core/schedule/barred.h"
 #include "node/core/schedule/stall.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -66,14 +67,14 @@ static void a_stretch_is_written_a_minute_later_and_when_it_is_over(void **state
     assert_int_equal(room->ledger.writer.verdict_count, 0);
     assert_true(happens(job, 21));
     barred_tick(&room->schedule, job);
-    is_stretch(0, "blackout", 20, 21, 2);
+    is_stretch(0, REASON_CONST(BLACKOUT), 20, 21, 2);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS + 21 * MINUTE_MS);
     assert_true(happens(job, 22));
     barred_tick(&room->schedule, job);
     assert_int_equal(room->ledger.writer.verdict_count, 1); // while it grows, ever less often
     support_room_pass(room, HOUR_MS);
     barred_tick(&room->schedule, job);
-    is_stretch(1, "blackout", 20, 22, 3);
+    is_stretch(1, REASON_CONST(BLACKOUT), 20, 22, 3);
     support_room_pass(room, HOUR_MS);
     barred_tick(&room->schedule, job);
     assert_int_equal(room->ledger.writer.verdict_count, 2);
@@ -85,10 +86,10 @@ static void another_reason_is_another_stretch(void **state)
     struct job *job = any_job();
     assert_true(happens(job, 5));
     assert_true(happens(job, 25));
-    is_stretch(0, "before not_before", 5, 5, 1);
+    is_stretch(0, REASON_CONST(BEFORE_NOT_BEFORE), 5, 5, 1);
     support_room_pass(room, HOUR_MS);
     barred_tick(&room->schedule, job);
-    is_stretch(1, "blackout", 25, 25, 1);
+    is_stretch(1, REASON_CONST(BLACKOUT), 25, 25, 1);
 }
 
 static void what_an_owner_before_has_counted_is_not_counted_again(void **state)

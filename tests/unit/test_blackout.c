@@ -4,6 +4,7 @@
 #include "node/core/calendar/zone.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
+#include "proto/reason.h"
 #include "tests/unit/support_records.h"
 
 #include <setjmp.h>
@@ -67,13 +68,13 @@ static void people_read_until_when_the_blackout_lasts(void **state)
     (void)state;
     const struct definition_blackout one = {.from_ms = FIRST_MS, .length_ms = HOUR_MS};
     const struct definition definition = with_blackouts(&one, 1);
-    char text[BLACKOUT_TEXT_ROOM];
+    struct reason_text text;
     struct trigger_state slots[2] = {{.trigger = 0}, {.trigger = 1, .compiled = open_due(&definition)}};
     const struct job job = {.triggers = slots, .trigger_count = COUNT_OF(slots)}; // the first has no calendar
-    blackout_tell(&job, FIRST_MS, text);
-    assert_string_equal(text, "blackout until 2027-01-15T09:00:00.000Z");
-    blackout_tell(&job, FIRST_MS + HOUR_MS, text);
-    assert_string_equal(text, "");
+    text = reason_text(blackout_explain(&job, FIRST_MS).packed);
+    assert_string_equal(text.text, "blackout until 2027-01-15T09:00:00.000Z");
+    text = reason_text(blackout_explain(&job, FIRST_MS + HOUR_MS).packed);
+    assert_string_equal(text.text, "");
     jobs_clear_trigger(&slots[1]);
 }
 
@@ -82,12 +83,12 @@ static void one_that_never_ends_is_told_as_at_least(void **state)
     (void)state;
     const struct definition_blackout always = {.expression = "* * * * *", .length_ms = MINUTE_MS};
     const struct definition definition = with_blackouts(&always, 1);
-    char text[BLACKOUT_TEXT_ROOM];
+    struct reason_text text;
     struct trigger_state slot = {.compiled = open_due(&definition)};
     const struct job job = {.triggers = &slot, .trigger_count = 1};
-    blackout_tell(&job, FIRST_MS, text);
-    assert_memory_equal(text, "blackout until at least 2027-01-1", 33);
-    assert_int_equal(text[strlen(text) - 1], 'Z'); // whole
+    text = reason_text(blackout_explain(&job, FIRST_MS).packed);
+    assert_memory_equal(text.text, "blackout until at least 2027-01-1", 33);
+    assert_int_equal(text.text[strlen(text.text) - 1], 'Z'); // whole
     jobs_clear_trigger(&slot);
 }
 
@@ -111,7 +112,7 @@ static void what_happens_outside_the_bounds_starts_nothing(void **state)
     const struct job job = {.triggers = &slot, .trigger_count = 1};
     assert_non_null(blackout_reason(&job, 0, FIRST_MS - HOUR_MS - 1));
     assert_null(blackout_reason(&job, 0, FIRST_MS - HOUR_MS));
-    assert_string_equal(blackout_reason(&job, 0, FIRST_MS), "blackout");
+    assert_string_equal(blackout_reason(&job, 0, FIRST_MS), REASON_CONST(BLACKOUT));
     assert_null(blackout_reason(&job, 0, FIRST_MS + 2 * HOUR_MS));
     assert_non_null(blackout_reason(&job, 0, FIRST_MS + 2 * HOUR_MS + 1));
     assert_null(blackout_reason(&job, 1, FIRST_MS)); // an order has no trigger, and is obeyed

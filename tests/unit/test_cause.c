@@ -3,6 +3,7 @@
 #include "node/core/cause/boot.h"
 #include "node/core/cause/cause.h"
 #include "node/core/ledger/occurrence.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -67,18 +68,18 @@ static void each_kind_of_trigger_has_its_own_word(void **state)
     } kinds[] = {{DEFINITION_BOOT, FRAME_BOOT, "boot"},
                  {DEFINITION_FILE, FRAME_FILE, "a file"},
                  {DEFINITION_EVENT, FRAME_EVENT, "an event"},
-                 {DEFINITION_MEMBER, FRAME_MEMBER, "a change of members"},
+                 {DEFINITION_MEMBER, FRAME_MEMBER, "a membership change"},
                  {DEFINITION_AFTER, FRAME_UPSTREAM, "after "}};
     const struct hash cause = {{1}};
     for (size_t i = 0; i < COUNT_OF(kinds); i++) {
-        char text[CAUSE_TEXT_ROOM];
+        struct reason_text text;
         support_room_deinit(room);
         support_room_init(room);
         struct job *job = job_on(kinds[i].kind);
         const struct known_key key = cause_key(&room->causes, job, 0, &cause);
         assert_int_equal(cause_kind(&room->causes, job, 0), kinds[i].cause);
-        cause_tell(&room->causes, job, &key, text);
-        assert_memory_equal(text, kinds[i].begins, strlen(kinds[i].begins));
+        text = reason_text(cause_explain(&room->causes, job, &key).packed);
+        assert_memory_equal(text.text, kinds[i].begins, strlen(kinds[i].begins));
     }
 }
 

@@ -14,6 +14,7 @@
 
 #include <cmocka.h>
 
+#include "proto/reason.h"
 #include "tests/unit/support_dir.h"
 #include "tests/unit/support_nodes.h"
 
@@ -115,7 +116,7 @@ static void passes(struct world *world)
     struct check check;
     int outcome = check_start(&check, &world->check, &world->start);
     if (outcome)
-        print_error("rule %d: %s\n", check.rule, check.reason.text);
+        print_error("rule %d: %s\n", check.rule, reason_text(check.reason.packed).text);
     assert_int_equal(outcome, 0);
     check_deinit(&check);
 }
@@ -125,7 +126,7 @@ static void denied(struct world *world, int rule, const char *words)
     struct check check;
     assert_int_equal(check_start(&check, &world->check, &world->start), CHECK_DENIED);
     assert_int_equal(check.rule, rule);
-    assert_non_null(strstr(check.reason.text, words));
+    assert_non_null(strstr(reason_text(check.reason.packed).text, words));
     check_deinit(&check);
 }
 
@@ -160,7 +161,7 @@ static void a_machine_full_of_runs_starts_no_more(void **state)
     add_runs(world, LIMIT_RUNNING_COUNT_MAX - 1, PROCESSES_RUNNING);
     passes(world);
     add_runs(world, 1, PROCESSES_KILLED);
-    denied(world, 5, "runs are going on here");
+    denied(world, 5, "runs are already active");
 }
 
 static void ends_that_nobody_stores_stop_new_starts(void **state)
@@ -169,7 +170,7 @@ static void ends_that_nobody_stores_stop_new_starts(void **state)
     add_runs(world, LIMIT_OPEN_COUNT_MAX - 1, PROCESSES_ENDED);
     passes(world);
     add_runs(world, 1, PROCESSES_ENDED);
-    denied(world, 5, "wait to be stored");
+    denied(world, 5, "waiting to be stored");
 }
 
 static void an_agent_that_is_not_root_becomes_nobody_else(void **state)
@@ -207,11 +208,11 @@ static void without_its_pin_or_genesis_nothing_opens(void **state)
     evidence_close(&world->evidence);
     assert_int_equal(renameat(world->directory, "authority", world->directory, "away"), 0);
     assert_false(evidence_open(&world->evidence, world->directory, &reason));
-    assert_non_null(strstr(reason.text, "runner/authority"));
+    assert_non_null(strstr(reason_text(reason.packed).text, "runner/authority"));
     assert_int_equal(renameat(world->directory, "away", world->directory, "authority"), 0);
     assert_int_equal(unlinkat(world->directory, "pin", 0), 0);
     assert_false(evidence_open(&world->evidence, world->directory, &reason));
-    assert_non_null(strstr(reason.text, "runner/pin"));
+    assert_non_null(strstr(reason_text(reason.packed).text, "runner/pin"));
     struct pin other = {.node_name = "nas", .fleet = {{{9}}}};
     assert_int_equal(pin_save(world->directory, &other), 0);
     assert_false(evidence_open(&world->evidence, world->directory, &reason)); // another fleet's

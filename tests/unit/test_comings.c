@@ -1,6 +1,7 @@
 // test_comings.c - who came, left and died, as one node saw it: one change, one name.
 #include "node/core/cause/comings.h"
 #include "node/core/cause/member_change.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -119,17 +120,17 @@ static void who_was_heard_before_this_node_was_ready_is_met_then(void **state)
 static void people_and_the_runner_are_told_who_it_was(void **state)
 {
     (void)state;
-    char text[CAUSE_TEXT_ROOM];
+    struct reason_text text;
     settle();
     const struct node_id other = support_room_meet(room, OTHER, NULL);
     comings_follow(&room->causes, &other);
     const struct hash cause = room->causes.comings.changes[0].cause, unknown = {{1}};
-    comings_tell(&room->causes, &cause, text);
-    assert_string_equal(text, "member node-101 join");
+    text = reason_text(comings_explain(&room->causes, &cause).packed);
+    assert_string_equal(text.text, "member node-101 join");
     assert_true(comings_feed(&room->causes, &cause));
     assert_non_null(support_room_next_frame(room, FRAME_RECORD));
-    comings_tell(&room->causes, &unknown, text);
-    assert_string_equal(text, "a change of members");
+    text = reason_text(comings_explain(&room->causes, &unknown).packed);
+    assert_string_equal(text.text, "a membership change");
     assert_false(comings_feed(&room->causes, &unknown));
 }
 

@@ -4,6 +4,7 @@
 #include "node/core/calendar/trigger.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/calendar/zone.h"
+#include "proto/reason.h"
 #include "tests/unit/support_records.h"
 
 #include <setjmp.h>
@@ -51,13 +52,13 @@ static void what_happens_is_bound_by_the_same_words(void **state)
     definition.blackouts = &night;
     definition.blackout_count = 1;
     assert_int_equal(due_open_limits(&definition, zone_utc(), &limits, &error), 0);
-    assert_string_equal(due_limit(limits, MONDAY_MS), "before not_before");
+    assert_string_equal(due_limit(limits, MONDAY_MS), REASON_CONST(BEFORE_NOT_BEFORE));
     assert_null(due_limit(limits, MONDAY_MS + HOUR_MS));
-    assert_string_equal(due_limit(limits, MONDAY_MS + 2 * HOUR_MS), "blackout");
-    assert_string_equal(due_limit(limits, MONDAY_MS + 4 * HOUR_MS - 1), "blackout");
+    assert_string_equal(due_limit(limits, MONDAY_MS + 2 * HOUR_MS), REASON_CONST(BLACKOUT));
+    assert_string_equal(due_limit(limits, MONDAY_MS + 4 * HOUR_MS - 1), REASON_CONST(BLACKOUT));
     assert_null(due_limit(limits, MONDAY_MS + 4 * HOUR_MS));
     assert_null(due_limit(limits, MONDAY_MS + 9 * HOUR_MS));
-    assert_string_equal(due_limit(limits, MONDAY_MS + 9 * HOUR_MS + 1), "after not_after");
+    assert_string_equal(due_limit(limits, MONDAY_MS + 9 * HOUR_MS + 1), REASON_CONST(AFTER_NOT_AFTER));
     due_free(limits);
 }
 

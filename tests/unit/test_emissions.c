@@ -1,5 +1,6 @@
 // test_emissions.c - events come in and expire, and jobs look at them soon, however many there are.
 #include "node/core/cause/emissions.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -101,10 +102,10 @@ static void what_has_expired_leaves_the_disk(void **state)
 {
     (void)state;
     struct intake_note note = {0};
-    char text[CAUSE_TEXT_ROOM];
+    struct reason_text text;
     assert_int_equal(take(1, &note), 0);
-    emissions_tell(&room->causes, &note.id.hash, text);
-    assert_string_equal(text, "event main/usb from operator-2");
+    text = reason_text(emissions_explain(&room->causes, &note.id.hash).packed);
+    assert_string_equal(text.text, "event main/usb from operator-2");
     support_room_pass(room, 600000);
     emissions_keep_house(&room->causes);
     assert_null(support_room_next(room, EFFECT_STORE)); // by the full minute, so that all forget together
@@ -113,8 +114,8 @@ static void what_has_expired_leaves_the_disk(void **state)
     const struct effect *dropped = support_room_next(room, EFFECT_STORE);
     assert_int_equal(dropped->is.write.kind, EFFECT_WRITE_RECORD_DROP);
     assert_memory_equal(&dropped->is.write.record, &note.id.hash, sizeof note.id.hash);
-    emissions_tell(&room->causes, &note.id.hash, text);
-    assert_string_equal(text, "an event that has expired");
+    text = reason_text(emissions_explain(&room->causes, &note.id.hash).packed);
+    assert_string_equal(text.text, "an event that has expired");
 }
 
 static void nobody_looks_while_the_disk_is_read(void **state)

@@ -158,7 +158,7 @@ static struct known_key occurrence_after(const struct job *job, size_t newest)
 static void the_ends_behind_an_occurrence_are_found_again_and_shown(void **state)
 {
     (void)state;
-    char text[CAUSE_TEXT_ROOM];
+    struct reason_text text;
     (void)job_called("backup");
     const struct job *report = follower("report", "main/backup", DEFINITION_OUTCOME_ANY);
     end("main/backup", 1, 1, LEDGER_OK);
@@ -171,12 +171,12 @@ static void the_ends_behind_an_occurrence_are_found_again_and_shown(void **state
     const struct buffer *record = &room->causes.ends.items[0]->envelope;
     assert_int_equal(shown->data.size, record->size);
     assert_memory_equal(shown->data.data, record->data, record->size);
-    ends_tell(&room->causes, report, &key, text, sizeof text);
-    assert_string_equal(text, "backup ok, due 2026-09-21T14:14:20.000Z");
+    text = reason_text(ends_explain(&room->causes, report, &key).packed);
+    assert_string_equal(text.text, "after backup ok, due 2026-09-21T14:14:20.000Z");
     key.cause.b[0] ^= 1;
     assert_false(ends_show(&room->causes, report, &key));
-    ends_tell(&room->causes, report, &key, text, sizeof text);
-    assert_string_equal(text, "another job");
+    text = reason_text(ends_explain(&room->causes, report, &key).packed);
+    assert_string_equal(text.text, "after another job");
 }
 
 static void keepers_of_what_follows_get_the_record(void **state)

@@ -2,6 +2,7 @@
 #include "node/core/cause/emissions.h"
 #include "node/core/cause/event_fate.h"
 #include "node/core/trigger/event_trigger.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -138,7 +139,7 @@ static void what_a_throttle_holds_back_is_one_stretch(void **state)
     const struct ledger_verdict *verdict = &room->ledger.writer.verdicts[1];
     assert_int_equal(verdict->status, LEDGER_SKIPPED);
     assert_int_equal(verdict->count, 4);
-    assert_string_equal(verdict->reason, "throttled: at most one event in 10m");
+    assert_string_equal(reason_text(verdict->reason).text, "throttled: at most one event in 10m");
     assert_int_equal(look(job), 1);
     assert_int_equal(room->ledger.writer.verdict_count, 2);
 }

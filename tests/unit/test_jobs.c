@@ -1,4 +1,5 @@
 // test_jobs.c - where a job may run, what waits of it, what people are told, and when it is let go.
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -88,7 +89,7 @@ static void the_moment_it_takes_to_read_a_time_zone_is_no_complaint(void **state
     const struct definition definition = support_definition("backup");
     struct job *job = support_room_job(room, &definition);
     assert_null(jobs_complaint(&room->jobs, job));
-    jobs_set_problem(job, JOBS_WAITING " for its time zone");
+    jobs_set_problem(job, REASON_CONST(ZONE_LOADING));
     job->spec.zone_requested_ms = room->self.now_ms;
     assert_null(jobs_complaint(&room->jobs, job));
     support_room_pass(room, JOBS_ZONE_MS);

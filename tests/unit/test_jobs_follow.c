@@ -3,6 +3,7 @@
 #include "node/core/intake/intake.h"
 #include "node/core/intake/jobs_follow.h"
 #include "node/core/ownership/takeover.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -111,7 +112,7 @@ static void denied_for(const char *reason, const struct definition *definition)
 {
     const struct job *job = define(definition);
     assert_true(job->spec.is_denied);
-    assert_non_null(strstr(job->problem, reason));
+    assert_non_null(strstr(reason_text(job->problem).text, reason));
 }
 
 static void what_this_version_cannot_do_is_denied(void **state)
@@ -122,7 +123,7 @@ static void what_this_version_cannot_do_is_denied(void **state)
     struct definition definition = version(1);
     definition.needs = needs;
     definition.need_count = 1;
-    denied_for("it needs teleport", &definition);
+    denied_for("does not support teleport", &definition);
     definition = version(2);
     definition.guarantee = DEFINITION_AT_MOST_ONCE;
     denied_for("at-most-once", &definition);
@@ -158,7 +159,7 @@ static void with_a_job_goes_what_waits_of_it(void **state)
     const struct ledger_writer *writer = &room->ledger.writer;
     assert_int_equal(writer->verdict_count, 1);
     assert_int_equal(writer->verdicts[0].status, LEDGER_SKIPPED);
-    assert_string_equal(writer->verdicts[0].reason, "the job was deleted");
+    assert_string_equal(reason_text(writer->verdicts[0].reason).text, "the job was deleted");
     struct definition again = version(1);
     again.life = 3;
     const struct job *job = define(&again);

@@ -1,5 +1,6 @@
 // test_misfire.c - due times that passed without anybody: which still run, and what the rest is called.
 #include "node/core/schedule/misfire.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -119,7 +120,7 @@ static void a_blackout_parts_what_was_missed_and_is_never_caught_up(void **state
     is_verdict(1, LEDGER_SKIPPED, 30, 50, 3);
     is_verdict(2, LEDGER_MISSED, 60, 60, 1);
     assert_int_equal(room->ledger.writer.verdict_count, 3);
-    assert_string_equal(room->ledger.writer.verdicts[1].reason, "blackout");
+    assert_string_equal(room->ledger.writer.verdicts[1].reason, REASON_CONST(BLACKOUT));
     assert_int_equal(job->triggers[0].cursor.decided_ms, minute(60));
 }
 
@@ -154,7 +155,7 @@ static void a_deadline_is_the_window_of_its_trigger(void **state)
     support_room_pass(room, 2 * MINUTE_MS);
     misfire_slot(&room->schedule, job, &job->triggers[0]);
     is_verdict(0, LEDGER_MISSED, 10, 10, 1);
-    assert_non_null(strstr(room->ledger.writer.verdicts[0].reason, "deadline"));
+    assert_non_null(strstr(reason_text(room->ledger.writer.verdicts[0].reason).text, "deadline"));
 }
 
 static void the_runner_starts_a_first_attempt_within_the_window_or_a_minute(void **state)

@@ -1,6 +1,7 @@
 // test_owner.c - whose a job is, and who keeps its records, as one node sees it.
 #include "gossip/gossip.h"
 #include "node/core/job/owner.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -214,9 +215,7 @@ static void somebody_who_is_away_may_hold_records(void **state)
 
 static void explained(const struct job *job, const char *expected)
 {
-    char text[256] = "";
-    owner_explain(&room->jobs, job, text, sizeof text);
-    assert_string_equal(text, expected);
+    assert_string_equal(reason_text(owner_explain(&room->jobs, job).packed).text, expected);
 }
 
 static void people_are_told_why_nobody_runs_it(void **state)
@@ -229,15 +228,15 @@ static void people_are_told_why_nobody_runs_it(void **state)
     struct member_alive drained = willing;
     drained.takes_work = false;
     (void)support_room_hear(room, OTHER, drained);
-    explained(job, ": node-101 takes no work, node-100 has no role=storage");
+    explained(job, "node-101 accepts no work; node-100 does not have role=storage");
     support_room_lose(room, &nas);
-    explained(job, ": none has role=storage");
+    explained(job, "no node has role=storage");
     room->self.drained = true;
     definition = support_definition("sync");
-    explained(job_of(&definition), ": node-100 is drained");
+    explained(job_of(&definition), "node-100 is drained");
     definition = support_definition("report");
     strcpy(definition.node, "laptop");
-    explained(job_of(&definition), ": laptop is no member");
+    explained(job_of(&definition), "laptop is not in the fleet");
 }
 
 static void a_job_stands_in_line_once(void **state)

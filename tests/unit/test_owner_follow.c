@@ -1,6 +1,7 @@
 // test_owner_follow.c - whose a job is by now, and what follows from it.
 #include "node/core/ownership/owner_follow.h"
 #include "node/core/ownership/takeover.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -73,7 +74,7 @@ static void a_job_that_nobody_may_run_is_settled_by_its_first_keeper(void **stat
     follow();
     assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
     assert_true(job->ranking.records_skips);
-    assert_string_equal(job->problem, "no eligible node: none has role=storage");
+    assert_string_equal(reason_text(job->problem).text, "no eligible node: no node has role=storage");
     (void)support_room_meet(room, OTHER, &(struct labels){storage, 1});
     follow();
     assert_false(job->ranking.records_skips);

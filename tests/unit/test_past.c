@@ -2,6 +2,7 @@
 #include "node/core/intake/ask.h"
 #include "node/core/intake/intake.h"
 #include "node/core/intake/past.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -219,7 +220,8 @@ static void a_deleted_job_has_missed_what_came_before_its_end(void **state)
     past_answered(&room->intake, answer);
     past_answered(&room->intake, answer);
     is_verdict(0, LEDGER_MISSED, 1, OVER);
-    assert_non_null(strstr(room->ledger.writer.verdicts[0].reason, "before the job was deleted"));
+    assert_non_null(
+        strstr(reason_text(room->ledger.writer.verdicts[0].reason).text, "before the job was deleted"));
     is_settled(1);
 }
 

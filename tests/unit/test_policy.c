@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "proto/reason.h"
 #include "tests/unit/support_dir.h"
 #include "tests/unit/support_records.h"
 
@@ -72,10 +73,10 @@ static void the_first_matching_line_decides(void **state)
     assert_true(allows(world, &definition));
     write_policy(world, "deny namespace m*n\nallow user nobody\n");
     assert_false(allows(world, &definition));
-    assert_non_null(strstr(world->reason.text, "line 1 of"));
+    assert_non_null(strstr(reason_text(world->reason.packed).text, "line 1 of"));
     write_policy(world, "allow user ops\ndeny user *");
     assert_false(allows(world, &definition));
-    assert_non_null(strstr(world->reason.text, "line 2 of"));
+    assert_non_null(strstr(reason_text(world->reason.packed).text, "line 2 of"));
 }
 
 static void a_command_is_matched_whole_with_its_arguments(void **state)
@@ -106,7 +107,7 @@ static void what_is_not_understood_allows_nothing(void **state)
     for (size_t i = 0; i < COUNT_OF(bad); i++) {
         write_policy(world, bad[i]);
         assert_false(allows(world, &definition));
-        assert_non_null(strstr(world->reason.text, "not understood, so nothing starts"));
+        assert_non_null(strstr(reason_text(world->reason.packed).text, "invalid, so no job starts"));
     }
     write_policy(world, "allow user *\n");
     assert_true(allows(world, &definition)); // and it recovers by itself
@@ -134,7 +135,7 @@ static void a_file_that_was_named_must_be_there(void **state)
     policy_deinit(&world->policy);
     policy_init(&world->policy, world->path, false);
     assert_false(allows(world, &definition));
-    assert_non_null(strstr(world->reason.text, "No such file"));
+    assert_non_null(strstr(reason_text(world->reason.packed).text, "No such file"));
     write_policy(world, "");
     assert_true(allows(world, &definition));
     assert_int_equal(unlink(world->path), 0);

@@ -1,6 +1,7 @@
 // test_recovery.c - due times that wait for a run and have nobody who sees to it: claimed anew, or closed.
 #include "node/core/schedule/launch.h"
 #include "node/core/schedule/recovery.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -64,7 +65,7 @@ static void is_closed(enum ledger_status status, const char *reason)
     assert_int_equal(room->ledger.writer.claim_count, 0);
     assert_int_equal(room->ledger.writer.verdict_count, 1);
     assert_int_equal(room->ledger.writer.verdicts[0].status, status);
-    assert_non_null(strstr(room->ledger.writer.verdicts[0].reason, reason));
+    assert_non_null(strstr(reason_text(room->ledger.writer.verdicts[0].reason).text, reason));
 }
 
 static void what_was_given_up_before_it_was_due_starts_on_time(void **state)
@@ -134,7 +135,7 @@ static void what_is_too_late_is_missed(void **state)
     definition.catch_up_within_ms = 10 * MINUTE_MS;
     const struct scene scene = scene_of(definition);
     look(&scene, 10 * MINUTE_MS + 1);
-    is_closed(LEDGER_MISSED, "node-101 had claimed it and gave it up");
+    is_closed(LEDGER_MISSED, "node-101 claimed the run but did not start it");
 }
 
 static void what_is_still_in_its_window_is_caught_up(void **state)
@@ -154,7 +155,7 @@ static void the_later_one_of_two_runs(void **state)
     definition.catch_up_within_ms = 180 * MINUTE_MS;
     const struct scene scene = scene_of(definition);
     look(&scene, 60 * MINUTE_MS); // by now the next is due as well
-    is_closed(LEDGER_MISSED, "gave it up");
+    is_closed(LEDGER_MISSED, "did not start it");
 }
 
 static void a_job_that_catches_up_on_all_runs_both(void **state)
@@ -205,7 +206,7 @@ static void what_took_two_machines_down_is_left_alone(void **state)
     support_room_lose(room, &scene.other);
     support_room_lose(room, &third);
     look(&scene, 10000);
-    is_closed(LEDGER_LOST, "node-101 and node-102 went down while it ran");
+    is_closed(LEDGER_LOST, "node-101 and node-102 went down while the job ran");
 }
 
 static void a_failed_run_is_tried_again_after_its_delay(void **state)

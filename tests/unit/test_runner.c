@@ -20,6 +20,7 @@
 #include "node/io/runner/disk/agent_dir.h"
 #include "node/io/runner/exec/starters.h"
 #include "node/io/runner/sandbox/child.h"
+#include "proto/reason.h"
 #include "tests/unit/support_runner.h"
 
 #define BIT(kind) (1u << (kind))
@@ -89,7 +90,7 @@ static void a_due_job_runs_and_its_output_and_end_come_back(void **state)
     assert_int_equal(ended->status, LEDGER_FAILED);
     assert_int_equal(ended->exit_code, 3);
     assert_int_equal(ended->signal, 0);
-    assert_string_equal(ended->reason, "exit 3");
+    assert_string_equal(reason_text(ended->reason).text, "exit 3");
     assert_true(ended->ended_ms >= ended->started_ms && ended->started_ms > 0);
     buffer_deinit(&output);
 }
@@ -101,7 +102,7 @@ static void exit_zero_is_ok_and_a_signal_is_named(void **state)
     const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
     assert_int_equal(ended->status, LEDGER_OK);
     assert_int_equal(ended->exit_code, 0);
-    assert_string_equal(ended->reason, "");
+    assert_string_equal(reason_text(ended->reason).text, "");
     run_shell(runner, "crashes", "kill -SEGV $$");
     ended = support_runner_wait(runner, BIT(FRAME_ENDED));
     assert_int_equal(ended->status, LEDGER_FAILED);
@@ -139,13 +140,13 @@ static void a_command_that_cannot_be_executed_ends_failed_with_the_reason(void *
     definition.argument_count = 1;
     const struct frame *ended = run_to_end(runner, &definition);
     assert_int_equal(ended->status, LEDGER_FAILED);
-    assert_string_equal(ended->reason, "exec: not found: /no/such/command");
+    assert_string_equal(reason_text(ended->reason).text, "exec: not found: /no/such/command");
     if (geteuid() != 0)
         return;
     definition = support_runner_definition(runner, "nobody-knows", "true");
     strcpy(definition.user, "no-such-user");
     ended = run_to_end(runner, &definition);
-    assert_string_equal(ended->reason, "user: unknown: no-such-user");
+    assert_string_equal(reason_text(ended->reason).text, "unknown user no-such-user");
 }
 
 static void the_time_limit_asks_then_kills(void **state)
@@ -216,8 +217,8 @@ static void a_program_that_does_not_answer_holds_up_its_own_job_alone(void **sta
     assert_memory_equal(&ended->run, &limited, sizeof limited);
     assert_int_equal(ended->status, LEDGER_TIMEOUT);
     char expected[SUPPORT_DIR_ROOM + 64];
-    snprintf(expected, sizeof expected, "its command does not answer: %s", path);
-    assert_string_equal(ended->reason, expected);
+    snprintf(expected, sizeof expected, "access to the command hangs: %s", path);
+    assert_string_equal(reason_text(ended->reason).text, expected);
 
     support_runner_disconnect(runner); // the next network process hears of those that wait
     support_runner_connect(runner);
@@ -408,7 +409,7 @@ static void a_runner_that_was_killed_settles_what_was_open(void **state)
         } else {
             assert_true(run_id_equal(&frame->run, &run));
             assert_int_equal(frame->status, LEDGER_LOST);
-            assert_string_equal(frame->reason, "the agent died while it ran");
+            assert_string_equal(reason_text(frame->reason).text, "the agent died during the run");
             assert_true(frame->start.due_ms == start.due_ms);
         }
     }
@@ -538,7 +539,7 @@ static void a_signal_ends_the_commands_and_the_agent(void **state)
     kill(runner->pid, SIGTERM);
     const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
     assert_int_equal(ended->status, LEDGER_LOST);
-    assert_string_equal(ended->reason, "the agent was stopped");
+    assert_string_equal(reason_text(ended->reason).text, "the agent was stopped");
     support_runner_disconnect(runner);
     int status = support_runner_stop(runner, 0);
     assert_true(WIFEXITED(status));

@@ -124,7 +124,7 @@ static void what_this_build_cannot_do(void **state)
     definition = support_runner_definition(runner, "once", "true");
     definition.guarantee = DEFINITION_AT_MOST_ONCE;
     start = support_attack_define(runner, &definition);
-    support_attack_denied(runner, &start, 6, "at most once");
+    support_attack_denied(runner, &start, 6, "at-most-once");
 }
 
 // --- rule 2: who may say it --------------------------------------------------
@@ -200,7 +200,7 @@ static void a_definition_that_a_revocation_voids_gives_its_place_back(void **sta
     struct frame_start bad = support_runner_due_start(runner, &id);
     support_attack_denied(runner, &good, 1, "another definition");
     assert_true(revoke_bob(runner, NULL, 0));
-    support_attack_denied(runner, &bad, 1, "no definition");
+    support_attack_denied(runner, &bad, 1, "no active definition");
     support_runner_define(runner, &runner->alice, &definition);
     support_attack_started(runner, &good);
 }

@@ -35,7 +35,7 @@ static void another_selector_node_or_target(void **state)
     definition.not_nodes = (const char *[]){"gw-1", own};
     definition.not_node_count = 2;
     start = support_attack_define(runner, &definition);
-    support_attack_denied(runner, &start, 3, "never to run on");
+    support_attack_denied(runner, &start, 3, "must not run on");
     definition = support_runner_definition(runner, "here", "true");
     definition.where = (struct labels){storage, 1};
     start = support_attack_define(runner, &definition);
@@ -46,7 +46,7 @@ static void another_selector_node_or_target(void **state)
     definition = support_runner_definition(runner, "each", "true");
     definition.spread = DEFINITION_SPREAD_ALL;
     start = support_attack_define(runner, &definition);
-    support_attack_denied(runner, &start, 3, "each node");
+    support_attack_denied(runner, &start, 3, "every node");
     start.targeted = true;
     support_attack_started(runner, &start);
 }
@@ -119,10 +119,10 @@ static void a_due_time_that_is_none_or_in_the_future_or_too_old(void **state)
     support_attack_denied(runner, &start, 4, "no trigger 2");
     start.trigger = 0;
     start.cause = FRAME_EVENT;
-    support_attack_denied(runner, &start, 4, "no other cause");
+    support_attack_denied(runner, &start, 4, "cannot have another cause");
     start.cause = FRAME_SCHEDULED;
     start.cause_record.b[0] = 1; // would make a second occurrence of the same due time
-    support_attack_denied(runner, &start, 4, "no other cause");
+    support_attack_denied(runner, &start, 4, "cannot have another cause");
     start.cause_record.b[0] = 0;
     support_attack_started(runner, &start);
 }
@@ -227,7 +227,7 @@ static void an_interval_from_the_end_of_a_run_cannot_be_hurried(void **state)
     support_attack_denied(runner, &start, 4, "by this node's clock");
     start.due_ms = now_ms - 5000;
     start.cause_record.b[0] = 1;
-    support_attack_denied(runner, &start, 4, "no other cause");
+    support_attack_denied(runner, &start, 4, "cannot have another cause");
     start.cause_record.b[0] = 0;
     support_attack_started(runner, &start);
     start.due_ms -= 25 * 60000; // another due time: the ledger may say what it will
@@ -259,20 +259,20 @@ static void a_clock_that_is_said_to_be_wrong_hurries_nothing(void **state)
     support_attack_started(runner, &start);
     start.due_ms += 60000;
     start.clock_offset_ms += 60000; // whatever it makes of the clock: a third within a minute
-    support_attack_denied(runner, &start, 4, "more often than its period");
+    support_attack_denied(runner, &start, 4, "only once per period");
     definition = support_runner_definition(runner, "calendar", "true");
     definition.triggers = &cron;
     start = support_attack_define(runner, &definition);
     start.due_ms = due_ms - 10 * 60000;
     start.clock_offset_ms = -10 * 60000;
-    support_attack_denied(runner, &start, 4, "said to be wrong");
+    support_attack_denied(runner, &start, 4, "reported to be wrong");
     definition = support_runner_definition(runner, "bounded", "true");
     definition.triggers = &every;
     definition.not_after_ms = due_ms - 5 * 60000;
     start = support_attack_define(runner, &definition);
     start.due_ms = due_ms - 10 * 60000;
     start.clock_offset_ms = -10 * 60000;
-    support_attack_denied(runner, &start, 4, "said to be wrong");
+    support_attack_denied(runner, &start, 4, "reported to be wrong");
 }
 
 static void a_zone_that_is_unknown_here_and_a_local_one_for_any_node(void **state)
@@ -328,21 +328,21 @@ static void an_order_runs_once_for_its_job_its_nodes_and_its_window(void **state
     struct order order = some_order("job");
     struct frame_start start = order_start(runner, &order, &job);
     start.due_ms = 1000;
-    support_attack_denied(runner, &start, 4, "no due time");
+    support_attack_denied(runner, &start, 4, "cannot have a due time");
     start.due_ms = 0;
     start.definition = other;
     support_attack_denied(runner, &start, 4, "another job");
     start.definition = job;
     support_attack_started(runner, &start);
-    support_attack_denied(runner, &start, 5, "has started");
+    support_attack_denied(runner, &start, 5, "has already started");
     start.targeted = true; // the same order under another name
     start.generation = 2;
-    support_attack_denied(runner, &start, 5, "has started");
+    support_attack_denied(runner, &start, 5, "has already started");
     support_runner_stop(runner, SIGKILL);
     support_runner_start(runner);
     support_attack_define(runner, &definition);
     start = order_start(runner, &order, &job);
-    support_attack_denied(runner, &start, 5, "has started");
+    support_attack_denied(runner, &start, 5, "has already started");
 
     const struct node_id stranger = {{1}};
     order = some_order("job");
@@ -353,16 +353,16 @@ static void an_order_runs_once_for_its_job_its_nodes_and_its_window(void **state
     order = some_order("job");
     order.not_before_ms += 300000;
     start = order_start(runner, &order, &job);
-    support_attack_denied(runner, &start, 4, "for later");
+    support_attack_denied(runner, &start, 4, "for a later time");
     order = some_order("job");
     order.not_before_ms -= 600000;
     order.not_after_ms = clock_wall_ms() - 1000;
     start = order_start(runner, &order, &job);
-    support_attack_denied(runner, &start, 4, "too old");
+    support_attack_denied(runner, &start, 4, "request has expired");
     order = some_order("job");
     order.life = 3;
     start = order_start(runner, &order, &job);
-    support_attack_denied(runner, &start, 4, "another life");
+    support_attack_denied(runner, &start, 4, "another incarnation");
     start.cause_record.b[0] ^= 1; // nobody ever ordered that
     assert_int_equal(support_runner_try(runner, &start)->kind, FRAME_NEED);
 }
@@ -382,7 +382,7 @@ static void a_backfill_starts_the_due_times_of_its_range_once(void **state)
     support_attack_denied(runner, &start, 4, "for past due times"); // not a run beside them
     start.trigger = 0;
     start.due_ms = last_ms - 150 * 60000LL;
-    support_attack_denied(runner, &start, 4, "no other cause"); // under a false flag
+    support_attack_denied(runner, &start, 4, "cannot have another cause"); // under a false flag
     start.cause = FRAME_BACKFILL;
     start.due_ms += 1000;
     support_attack_denied(runner, &start, 4, "no trigger");
@@ -392,13 +392,13 @@ static void a_backfill_starts_the_due_times_of_its_range_once(void **state)
     support_attack_denied(runner, &start, 4, "other due times");
     start.due_ms = order.until_ms;
     support_attack_started(runner, &start);
-    support_attack_denied(runner, &start, 5, "has started");
+    support_attack_denied(runner, &start, 5, "has already started");
     start.generation = 2;
-    support_attack_denied(runner, &start, 5, "has started");
+    support_attack_denied(runner, &start, 5, "has already started");
     start.due_ms = order.from_ms;
     support_attack_started(runner, &start);
     start.targeted = true;
-    support_attack_denied(runner, &start, 3, "name none");
+    support_attack_denied(runner, &start, 3, "cannot name one");
     start.targeted = false;
     start.trigger = 1;
     support_attack_denied(runner, &start, 4, "no trigger 2");
@@ -430,16 +430,16 @@ static void the_same_occurrence_twice_and_attempt_99(void **state)
     definition.retry_times = 1;
     struct frame_start start = support_attack_define(runner, &definition);
     start.attempt = 99;
-    support_attack_denied(runner, &start, 5, "attempt 99 of at most 4");
+    support_attack_denied(runner, &start, 5, "attempt 99 exceeds the limit of 4");
     start.attempt = 5;
-    support_attack_denied(runner, &start, 5, "attempt 5 of at most 4");
+    support_attack_denied(runner, &start, 5, "attempt 5 exceeds the limit of 4");
     start.attempt = 2;
     support_attack_started(runner, &start);
-    support_attack_denied(runner, &start, 5, "has started");
+    support_attack_denied(runner, &start, 5, "has already started");
     start.generation = 7; // another run id, the same attempt
-    support_attack_denied(runner, &start, 5, "has started");
+    support_attack_denied(runner, &start, 5, "has already started");
     start.attempt = 1;
-    support_attack_denied(runner, &start, 5, "has started");
+    support_attack_denied(runner, &start, 5, "has already started");
     start.attempt = 3;
     support_attack_started(runner, &start);
 }
@@ -481,10 +481,10 @@ static void only_the_parts_of_the_definition_start_and_each_once(void **state)
     struct support_runner *runner = *state;
     struct frame_start start = support_attack_define_plain(runner, "plain");
     start.part = (struct parts_place){1, 2};
-    support_attack_denied(runner, &start, 3, "0 numbered parts");
+    support_attack_denied(runner, &start, 3, "0 numbered tasks");
     start = define_parts(runner, "job", "echo $KATYDID_SHARD/$KATYDID_SHARDS",
                          (struct parts){.kind = PARTS_SHARDS, .count = 3});
-    support_attack_denied(runner, &start, 3, "3 numbered parts"); // the whole
+    support_attack_denied(runner, &start, 3, "3 numbered tasks"); // the whole
     start.part = (struct parts_place){4, 4};
     support_attack_denied(runner, &start, 3, "not 4");
     start.part = (struct parts_place){3, 3};
@@ -493,14 +493,14 @@ static void only_the_parts_of_the_definition_start_and_each_once(void **state)
     assert_true(bytes_equal(buffer_view(&output), bytes_of_text("2/3\n")));
     buffer_deinit(&output);
     assert_int_equal(support_runner_wait(runner, 1u << FRAME_ENDED)->start.part.number, 3);
-    support_attack_denied(runner, &start, 5, "has started");
+    support_attack_denied(runner, &start, 5, "has already started");
 
     struct order order = some_order("job");
     start = order_start(runner, &order, &start.definition);
-    support_attack_denied(runner, &start, 3, "3 numbered parts");
+    support_attack_denied(runner, &start, 3, "3 numbered tasks");
     for (start.part = (struct parts_place){1, 3}; start.part.number <= 3; start.part.number++) {
         support_attack_started(runner, &start);
-        support_attack_denied(runner, &start, 5, "has started");
+        support_attack_denied(runner, &start, 5, "has already started");
     }
 }
 
@@ -531,7 +531,7 @@ static void a_rollout_names_its_node_and_may_come_late_and_often(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define_parts(runner, "job", "true", (struct parts){.kind = PARTS_ROLLING});
-    support_attack_denied(runner, &start, 3, "rolls");
+    support_attack_denied(runner, &start, 3, "rolling");
     struct order order = some_order("job");
     order.not_before_ms -= CHECK_DAY_MS;
     order.not_after_ms = clock_wall_ms() - 23 * CHECK_HOUR_MS;
@@ -541,7 +541,7 @@ static void a_rollout_names_its_node_and_may_come_late_and_often(void **state)
     start.attempt = LIMIT_ATTEMPT_MAX;
     support_attack_started(runner, &start);
     start.attempt++;
-    support_attack_denied(runner, &start, 5, "at most 64");
+    support_attack_denied(runner, &start, 5, "the limit of 64");
 }
 
 int main(int argc, char **argv)

@@ -65,10 +65,10 @@ static void a_boot_that_was_not_this_one_or_not_of_this_node(void **state)
     other.cause_record = this_boot(&stranger);
     support_attack_denied(runner, &other, 4, "not for this boot");
     other.cause_record = (struct hash){{0}};
-    support_attack_denied(runner, &other, 4, "nothing is said");
+    support_attack_denied(runner, &other, 4, "names no trigger event");
     other = start;
     other.due_ms = support_runner_due();
-    support_attack_denied(runner, &other, 4, "no due time");
+    support_attack_denied(runner, &other, 4, "cannot have a due time");
     support_attack_started(runner, &start);
 }
 
@@ -77,18 +77,18 @@ static void a_boot_twice(void **state)
     struct support_runner *runner = *state;
     struct frame_start start = define_boot(runner, "hello", 0);
     support_attack_started(runner, &start);
-    support_attack_denied(runner, &start, 5, "has started here before");
+    support_attack_denied(runner, &start, 5, "has already started");
     support_runner_stop(runner, SIGKILL); // the agent starts again; the machine does not
     support_runner_start(runner);
     start = define_boot(runner, "hello", 0);
-    support_attack_denied(runner, &start, 5, "has started here before");
+    support_attack_denied(runner, &start, 5, "has already started");
 }
 
 static void a_boot_job_before_its_delay_is_over(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define_boot(runner, "later", clock_boottime_ns() / 1000000 + 600000);
-    support_attack_denied(runner, &start, 4, "after the boot");
+    support_attack_denied(runner, &start, 4, "after boot");
 }
 
 static void a_boot_outside_the_bounds_of_its_job(void **state)
@@ -102,7 +102,7 @@ static void a_boot_outside_the_bounds_of_its_job(void **state)
     definition.spread = DEFINITION_SPREAD_ALL;
     definition.not_after_ms = clock_wall_ms() - 1000;
     start.definition = support_attack_define(runner, &definition).definition;
-    support_attack_denied(runner, &start, 4, "after not_after");
+    support_attack_denied(runner, &start, 4, "not_after time");
     strcpy(definition.name, "dark");
     definition.not_after_ms = 0;
     definition.blackouts = &now;
@@ -168,7 +168,7 @@ static void an_event_that_was_shown_starts_its_job_once(void **state)
     support_runner_wait(runner, 1u << FRAME_ENDED);
     support_runner_acknowledge(runner, &run);
     buffer_deinit(&output);
-    support_attack_denied(runner, &start, 5, "has started here before");
+    support_attack_denied(runner, &start, 5, "has already started");
 }
 
 static void an_event_that_was_never_shown(void **state)
@@ -200,7 +200,7 @@ static void an_event_of_another_name_or_time(void **state)
     event = deploy_event("deploy");
     event.stamp = stamp_of_wall_ms(clock_wall_ms() + 600000);
     start.cause_record = show(runner, &runner->alice, &event);
-    support_attack_denied(runner, &start, 4, "lies ahead");
+    support_attack_denied(runner, &start, 4, "in the future");
     event = deploy_event("deploy");
     event.stamp = stamp_of_wall_ms(clock_wall_ms() - 7200000);
     start.cause_record = show(runner, &runner->alice, &event);
@@ -243,7 +243,7 @@ static void an_event_of_a_node_where_nodes_are_listened_to(void **state)
     struct event_record event = deploy_event("deploy");
     event.authority_number = 0;
     start.cause_record = show(runner, &runner->node, &event);
-    support_attack_denied(runner, &start, 4, "does not listen to events of");
+    support_attack_denied(runner, &start, 4, "does not listen to events from");
     struct definition definition = support_runner_definition(runner, "backup", "true");
     trigger.where = (struct labels){storage, 1};
     definition.triggers = &trigger;
@@ -297,16 +297,16 @@ static void a_change_of_members_the_job_does_not_wait_for(void **state)
     start.cause = FRAME_MEMBER;
     start.member = (struct frame_member){DEFINITION_MEMBER_JOIN, runner->self, 3, 0};
     start.cause_record = member_change_cause(&start.member);
-    support_attack_denied(runner, &start, 4, "does not wait for such a change");
+    support_attack_denied(runner, &start, 4, "this kind of membership event");
     start.member.change = DEFINITION_MEMBER_DEAD;
-    support_attack_denied(runner, &start, 4, "not what it is said to be");
+    support_attack_denied(runner, &start, 4, "does not match its id");
     start.member.node.b[0] ^= 1;
     start.cause_record = member_change_cause(&start.member);
-    support_attack_denied(runner, &start, 4, "nothing proves who");
+    support_attack_denied(runner, &start, 4, "identity is not verified");
     start.member.node = runner->self;
     start.cause_record = member_change_cause(&start.member);
     support_attack_started(runner, &start);
-    support_attack_denied(runner, &start, 5, "has started here before");
+    support_attack_denied(runner, &start, 5, "has already started");
 }
 
 // --- news --------------------------------------------------------------------
@@ -317,10 +317,10 @@ static void what_is_no_news_or_was_told_before(void **state)
     struct definition_trigger trigger = {.kind = DEFINITION_NEWS, .changes = DEFINITION_OF_ALL};
     struct frame_start start = define_event(runner, &trigger);
     start.cause_record = (struct hash){{1}};
-    support_attack_denied(runner, &start, 4, "no news");
+    support_attack_denied(runner, &start, 4, "not an alert");
     start.cause_record = news_encode(&(struct news){.kind = NEWS_BEGAN, .at_ms = 1});
     support_attack_started(runner, &start);
-    support_attack_denied(runner, &start, 5, "has started here before");
+    support_attack_denied(runner, &start, 5, "has already started");
 }
 
 int main(int argc, char **argv)

@@ -84,7 +84,7 @@ static void an_end_that_was_not_shown(void **state)
     start.cause_record.b[0] = 1;
     assert_needed(runner, &start);
     start.cause_record = (struct hash){{0}};
-    support_attack_denied(runner, &start, 4, "nothing is said");
+    support_attack_denied(runner, &start, 4, "names no trigger event");
 }
 
 static void an_end_of_another_job_or_with_another_outcome(void **state)
@@ -94,15 +94,15 @@ static void an_end_of_another_job_or_with_another_outcome(void **state)
     struct ledger_result result = end_of("main/stranger", support_runner_due(), LEDGER_OK);
     start.cause_record = occurrence_of(&result);
     assert_true(show(runner, &runner->node, &result, &start.cause_record, 0));
-    support_attack_denied(runner, &start, 4, "not what it comes after");
+    support_attack_denied(runner, &start, 4, "do not satisfy");
     result = end_of("main/up", support_runner_due(), LEDGER_FAILED);
     start.cause_record = occurrence_of(&result);
     assert_true(show(runner, &runner->node, &result, &start.cause_record, 0));
-    support_attack_denied(runner, &start, 4, "not what it comes after");
+    support_attack_denied(runner, &start, 4, "do not satisfy");
     result = end_of("main/down", support_runner_due(), LEDGER_OK); // itself
     start.cause_record = occurrence_of(&result);
     assert_true(show(runner, &runner->node, &result, &start.cause_record, 0));
-    support_attack_denied(runner, &start, 4, "not what it comes after");
+    support_attack_denied(runner, &start, 4, "do not satisfy");
 }
 
 static void a_cause_that_the_end_does_not_make(void **state)
@@ -113,7 +113,7 @@ static void a_cause_that_the_end_does_not_make(void **state)
     start.cause_record = occurrence_of(&result);
     start.cause_record.b[5] ^= 1;
     assert_true(show(runner, &runner->node, &result, &start.cause_record, 0));
-    support_attack_denied(runner, &start, 4, "another cause");
+    support_attack_denied(runner, &start, 4, "another occurrence");
 }
 
 static void the_end_of_a_shard(void **state)
@@ -157,10 +157,10 @@ static void the_same_end_twice(void **state)
     start.cause_record = occurrence_of(&result);
     assert_true(show(runner, &runner->node, &result, &start.cause_record, 0));
     support_attack_started(runner, &start);
-    support_attack_denied(runner, &start, 5, "has started here before");
+    support_attack_denied(runner, &start, 5, "has already started");
     result.ended_ms += 1; // told anew, it is the same occurrence
     assert_true(show(runner, &runner->node, &result, &start.cause_record, 0));
-    support_attack_denied(runner, &start, 5, "has started here before");
+    support_attack_denied(runner, &start, 5, "has already started");
 }
 
 static void half_a_join(void **state)
@@ -180,7 +180,7 @@ static void half_a_join(void **state)
     assert_true(show(runner, &runner->node, &up, &start.cause_record, 0));
     assert_needed(runner, &start);
     assert_true(show(runner, &runner->node, &later, &start.cause_record, 1));
-    support_attack_denied(runner, &start, 4, "not what it comes after");
+    support_attack_denied(runner, &start, 4, "do not satisfy");
     assert_true(show(runner, &runner->node, &other, &start.cause_record, 1));
     support_attack_started(runner, &start);
 }

@@ -1,5 +1,6 @@
 // test_schedule.c - from a due time to a start: claimed ahead, started on time, once.
 #include "node/core/schedule/schedule.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -120,7 +121,7 @@ static void a_block_ends_where_a_blackout_begins(void **state)
     wake_at(job, 7 * SECOND_MS);
     assert_int_equal(claim_at(1)->occurrence.due_ms, SUPPORT_WALL_MS + 7 * SECOND_MS);
     assert_int_equal(room->ledger.writer.verdicts[0].count, 3);
-    assert_string_equal(room->ledger.writer.verdicts[0].reason, "blackout");
+    assert_string_equal(room->ledger.writer.verdicts[0].reason, REASON_CONST(BLACKOUT));
 }
 
 static void a_block_leaves_out_what_somebody_else_has_claimed(void **state)

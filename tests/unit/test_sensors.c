@@ -14,6 +14,7 @@
 #include "node/io/clock.h"
 #include "node/io/file.h"
 #include "node/io/runner/when/readings.h"
+#include "proto/reason.h"
 #include "tests/unit/support_dir.h"
 
 #define SUPPLY "sys/class/power_supply/"
@@ -76,11 +77,13 @@ static struct conditions_item item_of(enum conditions_kind kind, const char *val
 // "yes", the reason why not, or "missing".
 static const char *said(enum conditions_kind kind, const char *value)
 {
-    static struct reason reason;
+    static struct reason_text text;
+    struct reason reason = {0};
     const struct conditions_item item = item_of(kind, value);
     const struct sensors_reading reading = sensors_read(&machine, kind, item.text);
     int outcome = sensors_judge(&item, &reading, &reason);
-    return outcome == SENSORS_MISSING ? "missing" : outcome ? reason.text : "yes";
+    text = reason_text(reason.packed);
+    return outcome == SENSORS_MISSING ? "missing" : outcome ? text.text : "yes";
 }
 
 #define EXPECT(kind, value, text) assert_string_equal(said(CONDITIONS_##kind, value), text)
@@ -220,7 +223,7 @@ static void a_sensor_that_hangs_holds_up_nobody_and_its_answer_is_kept(void **st
     assert_int_equal(readings_judge(readings, &load, now_ms, &reason), READINGS_LOOKING);
     assert_int_equal(settled(readings, &both, now_ms), SENSORS_MISSING);
     assert_int_equal(readings_judge(readings, &load, now_ms + READINGS_SILENT_MS, &reason), SENSORS_NOT_NOW);
-    assert_string_equal(reason.text, "the sensor for load_below does not answer");
+    assert_string_equal(reason_text(reason.packed).text, "the sensor for load_below does not answer");
     put("proc/loadavg", "0.50");
     assert_int_equal(settled(readings, &load, now_ms), 0);
     unlink(path_of("proc/loadavg"));

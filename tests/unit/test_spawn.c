@@ -19,6 +19,7 @@
 #include <cmocka.h>
 
 #include "node/io/runner/exec/environment.h"
+#include "proto/reason.h"
 #include "tests/unit/support_dir.h"
 
 struct world {
@@ -168,9 +169,9 @@ static void a_missing_command_is_a_reason_and_not_a_process(void **state)
     const char *const bare[] = {"no-such-command", NULL};
     const char *const whole[] = {"/no/such/command", NULL};
     assert_false(start(world, bare));
-    assert_string_equal(world->reason.text, "exec: not found: no-such-command");
+    assert_string_equal(reason_text(world->reason.packed).text, "exec: not found: no-such-command");
     assert_false(start(world, whole));
-    assert_string_equal(world->reason.text, "exec: not found: /no/such/command");
+    assert_string_equal(reason_text(world->reason.packed).text, "exec: not found: /no/such/command");
     assert_int_equal(waitpid(-1, NULL, WNOHANG), -1); // no child is left
 }
 
@@ -184,10 +185,10 @@ static void a_file_that_is_no_program_is_not_executable(void **state)
     const char *const argv[] = {path, NULL};
     const char *const bare[] = {"data", NULL};
     assert_false(start(world, argv));
-    assert_non_null(strstr(world->reason.text, "exec: not executable: "));
+    assert_non_null(strstr(reason_text(world->reason.packed).text, "exec: not executable: "));
     world->request.path = world->path;
     assert_false(start(world, bare));
-    assert_string_equal(world->reason.text, "exec: not executable: data");
+    assert_string_equal(reason_text(world->reason.packed).text, "exec: not executable: data");
     close(fd);
 }
 
@@ -201,19 +202,18 @@ static void expect_no_interpreter(struct world *world, const char *text, const c
     fclose(file);
     assert_false(start(world, (const char *const[]){path, NULL}));
     snprintf(expected, sizeof expected, "exec: %s: %s", reason, path);
-    assert_string_equal(world->reason.text, expected);
+    assert_string_equal(reason_text(world->reason.packed).text, expected);
 }
 
 static void a_script_without_its_interpreter_is_not_called_missing(void **state)
 {
     struct world *world = *state;
     expect_no_interpreter(world, "#!/bin/sh\r\necho hello\r\n",
-                          "lines end as on Windows, so there is no interpreter \"/bin/sh\\r\"");
+                          "Windows line endings, so interpreter \"/bin/sh\\r\" is not found");
     expect_no_interpreter(world, "echo hello\n", "a script needs a first line like #!/bin/sh");
-    expect_no_interpreter(world, "#!\necho hello\n", "its first line names no program to run it");
-    expect_no_interpreter(world, "\177ELF", "made for another kind of processor");
-    expect_no_interpreter(world, "#!/no/such/python -u\n",
-                          "its interpreter is not here: \"/no/such/python -u\"");
+    expect_no_interpreter(world, "#!\necho hello\n", "the #! line names no interpreter");
+    expect_no_interpreter(world, "\177ELF", "built for another processor architecture");
+    expect_no_interpreter(world, "#!/no/such/python -u\n", "interpreter \"/no/such/python -u\" not found");
 }
 
 static void a_missing_folder_is_named(void **state)
@@ -222,21 +222,22 @@ static void a_missing_folder_is_named(void **state)
     const char *const argv[] = {"true", NULL};
     world->request.directory = "/no/such/folder";
     assert_false(start(world, argv));
-    assert_string_equal(world->reason.text, "directory: No such file or directory: /no/such/folder");
+    assert_string_equal(reason_text(world->reason.packed).text,
+                        "directory: No such file or directory: /no/such/folder");
 }
 
 static void a_reason_is_cut_between_characters(void **state)
 {
     (void)state;
     for (size_t shift = 0; shift < 4; shift++) {
-        struct reason reason;
+        char reason[FRAME_REASON_ROOM];
         char text[400] = "xxxx";
         text[shift] = '\0';
         while (strlen(text) < 300)
             strcat(text, "\u20ac"); // three bytes each
-        reason_set(&reason, "%s", text);
-        assert_int_equal((strlen(reason.text) - shift) % 3, 0);
-        assert_true(strlen(reason.text) >= FRAME_REASON_ROOM - 4);
+        reason_copy(reason, sizeof reason, text);
+        assert_int_equal((strlen(reason) - shift) % 3, 0);
+        assert_true(strlen(reason) >= FRAME_REASON_ROOM - 4);
     }
 }
 
@@ -255,8 +256,8 @@ static void the_folder_is_the_one_asked_for_else_home(void **state)
     strcpy(homeless.home, "/no/such/home");
     assert_false(start(world, argv));
     assert_string_equal(
-        world->reason.text,
-        "home: No such file or directory: /no/such/home; make it, or give the job a directory");
+        reason_text(world->reason.packed).text,
+        "home: No such file or directory: /no/such/home; create it, or give the job a directory");
     strcpy(homeless.home, "/usr");
     run(world, argv);
     assert_string_equal(text_of(&world->output), "/usr\n");
@@ -452,7 +453,7 @@ static void the_folder_is_opened_with_the_rights_of_the_user(void **state)
     assert_int_equal(chmod(world->path, 0700), 0);
     world->request.account = account_find(&world->accounts, "nobody", 1);
     assert_false(start(world, argv));
-    assert_non_null(strstr(world->reason.text, "directory: Permission denied: "));
+    assert_non_null(strstr(reason_text(world->reason.packed).text, "directory: Permission denied: "));
 }
 
 static void an_unknown_user_is_not_found_and_answers_are_remembered(void **state)

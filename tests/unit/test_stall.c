@@ -1,5 +1,6 @@
 // test_stall.c - jobs that stand still: what their due times are called, and how few records say so.
 #include "node/core/schedule/stall.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -64,11 +65,13 @@ static void a_pause_is_told_with_who_and_why_and_what_it_cost(void **state)
     struct job *job = any_job();
     pause(job);
     assert_int_equal(job->stall->status, LEDGER_SKIPPED);
-    assert_string_equal(job->stall->reason, "paused by operator-2: the disk is being replaced");
+    assert_string_equal(reason_text(job->stall->reason).text,
+                        "paused by operator-2: the disk is being replaced");
     support_room_pass(room, 5 * MINUTE_MS);
     resume(job);
     is_stretch(LEDGER_SKIPPED, 1, 5);
-    assert_string_equal(last_verdict()->reason, "paused by operator-2: the disk is being replaced");
+    assert_string_equal(reason_text(last_verdict()->reason).text,
+                        "paused by operator-2: the disk is being replaced");
     assert_null(job->stall);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS + 5 * MINUTE_MS);
 }
@@ -193,7 +196,7 @@ static void reading_a_time_zone_is_no_stall(void **state)
 {
     (void)state;
     struct job *job = any_job();
-    jobs_set_problem(job, JOBS_WAITING " for its time zone");
+    jobs_set_problem(job, REASON_CONST(ZONE_LOADING));
     stall_follow(&room->schedule, job);
     assert_null(job->stall);
 }

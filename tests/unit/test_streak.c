@@ -1,5 +1,6 @@
 // test_streak.c - failures in a row, and the pause that follows from them: by records in any order.
 #include "node/core/ledger/streak.h"
+#include "proto/reason.h"
 #include "tests/unit/support_records.h"
 
 #include <setjmp.h>
@@ -81,11 +82,10 @@ static void its_verdict_pauses_it_until_a_person_speaks_however_late_it_was_writ
     (void)state;
     struct definition definition = support_definition("backup");
     struct streak streak = {0};
-    char reason[STREAK_TEXT_ROOM];
+    const struct reason reason = reason_make(REASON_SELF_PAUSED, AT_MS(5) + 7, 3, "main/backup");
     definition.pause_after = 3;
-    streak_tell(&definition, AT_MS(5) + 7, reason);
-    streak_verdict(&streak,
-                   &(struct ledger_verdict){.status = LEDGER_SKIPPED, .reason = reason, .at_ms = AT_MS(9)});
+    streak_verdict(&streak, &(struct ledger_verdict){
+                                .status = LEDGER_SKIPPED, .reason = reason.packed, .at_ms = AT_MS(9)});
     assert_int_equal(streak_paused_ms(&streak, &definition, &(struct known){0}), AT_MS(5) + 7);
     streak.since_ms = AT_MS(6);
     assert_int_equal(streak_paused_ms(&streak, &definition, &(struct known){0}), 0);

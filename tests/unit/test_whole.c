@@ -1,5 +1,6 @@
 // test_whole.c - the parts of a due time are claimed, and its result follows from theirs.
 #include "node/core/schedule/whole.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -34,7 +35,7 @@ static void end_part(struct job *job, size_t index, enum ledger_status status)
 static void assert_result(enum ledger_status status, const char *reason)
 {
     assert_int_equal(room->ledger.writer.result_count, 1);
-    assert_string_equal(room->ledger.writer.results[0].reason, reason);
+    assert_string_equal(reason_text(room->ledger.writer.results[0].reason).text, reason);
     assert_int_equal(room->ledger.writer.results[0].status, status);
 }
 

@@ -4,6 +4,7 @@
 #include "node/core/intake/intake.h"
 #include "node/core/intake/jobs_follow.h"
 #include "node/core/self/zones.h"
+#include "proto/reason.h"
 #include "tests/unit/support_room.h"
 #include "tests/unit/support_zone.h"
 
@@ -56,7 +57,7 @@ static void what_this_machine_does_not_know_the_others_hear(void **state)
     (void)zones_find(&room->self, "Mars/Olympus", &problem);
     answer("Mars/Olympus", (struct bytes){0});
     assert_null(zones_find(&room->self, "Mars/Olympus", &problem));
-    assert_non_null(strstr(problem, "unknown on this machine"));
+    assert_non_null(strstr(reason_text(problem).text, "unknown on this machine"));
     assert_true(known->knows_none); // it may have no zone data at all
     assert_true(room->fleet.is_dirty);
     answer_with_file("Europe/Berlin");
@@ -91,7 +92,7 @@ static void jobs_go_by_the_zone_as_soon_as_it_is_here(void **state)
     int64_t before_ms, due_ms;
     assert_true(due_next(job->triggers[0].compiled, SUPPORT_WALL_MS, &before_ms)); // by UTC
     (void)zones_find(&room->self, "Europe/Berlin", &problem);
-    jobs_set_problem(job, JOBS_WAITING " for its time zone");
+    jobs_set_problem(job, REASON_CONST(ZONE_LOADING));
     answer_with_file("Europe/Berlin");
     assert_null(job->problem);
     assert_true(due_next(job->triggers[0].compiled, SUPPORT_WALL_MS, &due_ms));

@@ -5,6 +5,7 @@
 
 #include "node/core/job/jobs.h"
 #include "node/io/clock.h"
+#include "proto/reason.h"
 
 enum { READ_SIZE_MIN = 64 * 1024 }; // of a log, however late it comes
 
@@ -18,7 +19,7 @@ static void take_newest(struct last_run *last, const struct control_run *row)
     last->run = row->run;
     last->output_bytes = row->has_run && !row->part_count ? row->output_bytes : 0;
     snprintf(last->node, sizeof last->node, "%s", row->node);
-    snprintf(last->reason, sizeof last->reason, "%s", row->reason);
+    snprintf(last->reason, sizeof last->reason, "%s", reason_text(row->reason).text);
 }
 
 // A due time at which several nodes failed counts once.

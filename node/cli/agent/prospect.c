@@ -38,11 +38,9 @@ static void look_at_program(const struct looking *looking)
 {
     const struct flaw_subject subject = flaw_subject_of(looking->definition, looking->node);
     struct flaw flaw;
-    char text[FLAW_TEXT_ROOM];
     flaw_find(&subject, flaw_search_path(looking->definition), &flaw);
-    flaw_explain(&subject, &flaw, text);
     if (flaw_is_fatal(&subject, &flaw))
-        say(looking, "%s", text);
+        say(looking, "%s", reason_text(flaw_explain(&subject, &flaw).packed).text);
 }
 
 // What may not be looked at may be there.

@@ -1,5 +1,6 @@
 #include "node/cli/agent/session.h"
 #include "node/cli/output/print.h"
+#include "proto/reason.h"
 
 #include <stdlib.h>
 
@@ -60,7 +61,7 @@ int session_find_job(struct session *session, const char *job)
 void session_notice_problem(struct session *session, const char *job)
 {
     if (session_find_job(session, job) == COMMAND_DONE && session->view.row && session->view.row->problem[0])
-        print_notice("%s: %s", name_short_job(job), session->view.row->problem);
+        print_notice("%s: %s", name_short_job(job), reason_text(session->view.row->problem).text);
 }
 
 struct buffer *session_add(struct session *session)

@@ -10,6 +10,7 @@
 #include "node/cli/output/document.h"
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
+#include "proto/reason.h"
 
 enum {
     SETTLE_MS = 10000, // for others to take its jobs
@@ -47,7 +48,8 @@ static int note(void *context, const struct job_view *view)
         job = APPEND(expelling->jobs, expelling->count, expelling->capacity);
     if (!job)
         return COMMAND_DONE;
-    *job = (struct job){.is_pinned = is_pinned, .is_stuck = strstr(view->row->problem, "no eligible node")};
+    *job = (struct job){.is_pinned = is_pinned,
+                        .is_stuck = reason_code(view->row->problem) == REASON_NO_ELIGIBLE_NODE};
     memcpy(job->name, view->job, sizeof job->name);
     if (!job->is_stuck)
         memcpy(job->owner, view->row->owner, strnlen(view->row->owner, NAME_ROOM - 1));

@@ -7,6 +7,7 @@
 #include "node/cli/agent/session.h"
 #include "node/cli/job/crontab_place.h"
 #include "node/cli/output/print.h"
+#include "proto/reason.h"
 
 struct heir {                 // what the fleet has of one line
     char name[NAME_JOB_ROOM]; // "": nothing
@@ -65,8 +66,8 @@ static int likeness(const struct definition *found, const struct definition *mad
 static const char *trouble_of(const struct job_view *view)
 {
     if (view->signed_.permission != PERMISSION_GRANTED)
-        return "the key that signed it is over";
-    return view->row->paused ? "it is paused" : view->row->problem;
+        return REASON_CONST(SIGNER_INVALID);
+    return view->row->paused ? REASON_CONST(PAUSED) : view->row->problem;
 }
 
 // A job stands for one line.
@@ -84,7 +85,7 @@ static int look_at(void *context, const struct job_view *view)
     }
     if (heir) {
         snprintf(heir->name, sizeof heir->name, "%s", name_short_job(view->job));
-        snprintf(heir->trouble, sizeof heir->trouble, "%s", trouble_of(view));
+        reason_copy(heir->trouble, sizeof heir->trouble, reason_text(trouble_of(view)).text);
     }
     return COMMAND_DONE;
 }

@@ -12,6 +12,7 @@
 #include "node/core/calendar/text/job_text.h"
 #include "node/io/clock.h"
 #include "node/io/json/reply_json.h"
+#include "proto/reason.h"
 
 enum { REASON_BESIDE_SIZE_MAX = 8 }; // "exit 127"; a longer one is a remark
 
@@ -120,7 +121,7 @@ static bool is_unknown(const struct list *list, const struct control_job *job)
 {
     if (job->owner[0])
         return json_object_get(list->silent, job->owner) != NULL;
-    return json_object_size(list->silent) && strstr(job->problem, " is away");
+    return json_object_size(list->silent) && reason_find(job->problem, REASON_NODE_OFFLINE);
 }
 
 static void add_last(const struct list *list, const struct row *row, struct grid *grid)
@@ -157,7 +158,7 @@ static void add_cells(const struct list *list, const struct row *row, struct gri
     else
         grid_add(grid, job->next_ms ? print_relative(job->next_ms, clock_wall_ms()).text : "-");
     if (job->problem[0])
-        grid_add_colour(grid, job->problem, TERMINAL_RED);
+        grid_add_colour(grid, reason_text(job->problem).text, TERMINAL_RED);
     else if (row->waiting)
         grid_add(grid, turn_sentence(row->waiting, clock_wall_ms()).text);
     else

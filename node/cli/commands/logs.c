@@ -10,6 +10,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/io/json/reply_json.h"
+#include "proto/reason.h"
 
 enum {
     CHARACTER_SIZE_MAX = 4,
@@ -173,7 +174,7 @@ static int show_part(const struct command_line *line, struct client *client, con
     bool is_silent = !row->has_run || (row->ended_ms && !row->output_bytes && row->status != LEDGER_LOST);
     hex_encode(row->run.b, RUN_ID_SIZE, ref.run);
     print_notice("%s%s%s: %s%s%s%s", row->part_text, names_node ? " on " : "", names_node ? row->node : "",
-                 ledger_status_text(row->status), row->reason[0] ? ", " : "", row->reason,
+                 ledger_status_text(row->status), row->reason[0] ? ", " : "", reason_text(row->reason).text,
                  is_silent ? "; no output" : "");
     return is_silent ? COMMAND_DONE : follow(line, client, &ref, NULL);
 }

@@ -15,6 +15,7 @@
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
 #include "node/io/file.h"
+#include "proto/reason.h"
 
 enum {
     TEST_WITHIN_MS = 30 * 1000,
@@ -62,7 +63,7 @@ static void find_sending(struct client *client, const struct control_request *re
         end = reply.is.run;
         *ret = (struct sending){.status = end.status, .at_ms = end.ended_ms ? end.ended_ms : end.last_due_ms};
         snprintf(ret->node, sizeof ret->node, "%s", end.node);
-        snprintf(ret->said, sizeof ret->said, "%s", end.reason);
+        reason_copy(ret->said, sizeof ret->said, reason_text(end.reason).text);
     }
     if (end.output_bytes)
         letter_find_tail(client, &end.run, 1, &line);

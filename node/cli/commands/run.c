@@ -24,6 +24,7 @@
 #include "node/io/clock.h"
 #include "node/io/json/reply_json.h"
 #include "proto/change.h"
+#include "proto/reason.h"
 
 #define WITHIN_MS_DEFAULT (10LL * 60 * 1000)
 #define WITHIN_MS_MAX     (7LL * 24 * 3600 * 1000)
@@ -246,8 +247,8 @@ static void print_end(const struct control_run *row, const struct part_rows *par
     struct print_text took = {""};
     if (row->started_ms && row->ended_ms)
         took = print_format(", took %s", print_duration(row->ended_ms - row->started_ms).text);
-    print_line("%s%s%s%s%s%s", ledger_status_text(row->status), row->reason[0] ? ": " : "", row->reason,
-               row->node[0] ? ", on " : "", row->node, took.text);
+    print_line("%s%s%s%s%s%s", ledger_status_text(row->status), row->reason[0] ? ": " : "",
+               reason_text(row->reason).text, row->node[0] ? ", on " : "", row->node, took.text);
     part_rows_print(parts);
     if (row->has_run && row->output_bytes)
         print_line("log: katydid logs %s", print_hex(&row->run, 4).text);
@@ -264,8 +265,7 @@ static json_t *end_document(const struct control_run *row, const struct part_row
 
 // A job that runs on each node has an end for each. They are shown like the parts of one, for which the first
 // that is not ok stands.
-static struct control_run sum_up(const struct part_rows *ends, struct part_rows *parts,
-                                 struct print_text *reason)
+static struct control_run sum_up(const struct part_rows *ends, struct part_rows *parts, struct reason *reason)
 {
     const struct control_run *worst = ends->rows;
     size_t ok_count = 0;
@@ -279,16 +279,16 @@ static struct control_run sum_up(const struct part_rows *ends, struct part_rows 
             worst = end;
     }
     part_rows_sort(parts);
-    *reason = print_format("%zu of %zu nodes ok", ok_count, ends->count);
+    *reason = reason_make(REASON_TASKS_OK, ok_count, ends->count, "nodes");
     return (struct control_run){.status = worst->status == LEDGER_OPEN ? LEDGER_LOST : worst->status,
-                                .reason = reason->text,
+                                .reason = reason->packed,
                                 .node = "",
                                 .exit_code = -1};
 }
 
 static int show_end(const struct part_rows *ends, struct part_rows *parts, json_t *document)
 {
-    struct print_text reason;
+    struct reason reason;
     const struct control_run end = ends->count == 1 ? ends->rows[0] : sum_up(ends, parts, &reason);
     if (document)
         json_object_update_new(document, end_document(&end, parts));

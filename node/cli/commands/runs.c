@@ -19,6 +19,7 @@
 #include "node/cli/output/turn.h"
 #include "node/io/clock.h"
 #include "node/io/json/reply_json.h"
+#include "proto/reason.h"
 
 enum {
     LIMIT_MAX = 10000,
@@ -62,8 +63,9 @@ static void add_turns(const struct client *client, const char *job, struct list 
         row->usage.waited_ms = turn->waited_ms;
         row->usage.frozen_ms = turn->frozen_ms;
         if (turn->state != CONTROL_RUNNING)
-            row->reason =
-                arena_text(&list->runs.texts, bytes_of_text(turn_sentence(turn, clock_wall_ms()).text));
+            row->reason = arena_text(
+                &list->runs.texts,
+                bytes_of_text(reason_make(REASON_QUEUED, turn_sentence(turn, clock_wall_ms()).text).packed));
     }
 }
 
@@ -156,9 +158,8 @@ static void add_row(const struct list *list, const struct control_run *row, stru
                     row->has_run ? print_hex(&row->run, RUN_ID_SIZE).text : "-");
     if (list->has_triggers)
         grid_add(grid, row->trigger_text[0] ? row->trigger_text : "-");
-    char *reason = local_time_in_text(list->zone.zone, row->reason, clock_wall_ms());
-    grid_add(grid, row->part_count && row->status == LEDGER_OK ? "" : reason); // that all of them are
-    free(reason);
+    const struct reason_text reason = local_time_reason(list->zone.zone, row->reason, clock_wall_ms());
+    grid_add(grid, row->part_count && row->status == LEDGER_OK ? "" : reason.text); // that all of them are
 }
 
 static bool differ(const struct control_run *a, const struct control_run *b)
@@ -250,7 +251,7 @@ static int show(const struct command_line *line, struct client *client, struct c
         print_grid(list);
     bool is_empty = list->runs.count == 0 && status == COMMAND_DONE && !command_line_has(line, "json");
     if (is_empty && list->problem)
-        print_notice("nothing has run: %s", list->problem);
+        print_notice("nothing has run: %s", reason_text(list->problem).text);
     else if (is_empty)
         print_notice("nothing %s", request->failed       ? "failed"
                                    : request->duplicates ? "ran twice lately"

@@ -14,6 +14,7 @@
 #include "node/cli/output/wrap.h"
 #include "node/io/clock.h"
 #include "node/io/json/reply_json.h"
+#include "proto/reason.h"
 
 // ---- show ----
 
@@ -173,7 +174,7 @@ static int print_job(const struct shown *shown)
                    row->running ? "; running now" : "");
     print_signature(shown);
     if (row->problem[0])
-        wrap_field("problem   ", "%s", row->problem);
+        wrap_field("problem   ", "%s", reason_text(row->problem).text);
     int status = show_pauses(shown, NULL);
     return status == COMMAND_DONE ? show_conflicts(shown, NULL) : status;
 }

@@ -6,6 +6,7 @@
 #include "node/cli/job/wording.h"
 #include "node/core/ledger/streak.h"
 #include "node/io/clock.h"
+#include "proto/reason.h"
 
 enum { READ_MS = 5000 }; // for the last line of a log
 
@@ -157,8 +158,8 @@ void fail_check_job(struct checkup *checkup, const struct chart *chart)
     if (!row)
         return;
     const struct failures failures = count_failures(checkup, chart, row);
-    const bool still_fails =
-        (chart->is_wrong && chart_has_failed(chart->last_status)) || streak_is_told(chart->problem);
+    const bool still_fails = (chart->is_wrong && chart_has_failed(chart->last_status)) ||
+                             reason_code(chart->problem) == REASON_SELF_PAUSED;
     const uint64_t count = still_fails ? failures.row_count : failures.count;
     const struct print_text line =
         row->output_bytes && !row->part_count && checkup_has_time(checkup)

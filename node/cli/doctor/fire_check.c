@@ -7,13 +7,14 @@
 #include "node/cli/job/wording.h"
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/streak.h"
+#include "proto/reason.h"
 
 // ---- what holds it now ----
 
 bool fire_check_is_stuck(const struct chart *chart)
 {
     if (chart->is_paused)
-        return streak_is_told(chart->problem);
+        return reason_code(chart->problem) == REASON_SELF_PAUSED;
     return chart->blocker || chart->missing ||
            (chart->problem[0] && !wording_begins(chart->problem, "blackout"));
 }
@@ -34,7 +35,7 @@ static void advise_problem(struct checkup *checkup, const struct chart *chart)
     bool is_of_members = false;
     for (size_t i = 0; i < COUNT_OF(OF_MEMBERS); i++)
         is_of_members |= strstr(problem, OF_MEMBERS[i]) != NULL;
-    if (streak_is_told(problem))
+    if (reason_code(problem) == REASON_SELF_PAUSED)
         report_command(&checkup->report, "katydid resume %s", chart->name);
     else if (wording_begins(problem, "blackout"))
         report_command(&checkup->report, "katydid next %s", chart->name);
@@ -42,7 +43,7 @@ static void advise_problem(struct checkup *checkup, const struct chart *chart)
         report_command(&checkup->report, "katydid runs %s", chart->name);
     else if (strstr(problem, "tzdata"))
         host_check_advise_zones(checkup);
-    else if (wording_begins(problem, JOBS_DENIED) && strstr(problem, "signer"))
+    else if (reason_code(problem) == REASON_JOB_DENIED && strstr(problem, "signer"))
         report_command(&checkup->report, "katydid key list");
     else if (is_of_members || strstr(problem, "time zone"))
         report_command(&checkup->report, "katydid members");

@@ -10,6 +10,7 @@
 #include "node/core/job/jobs.h"
 #include "node/io/clock.h"
 #include "proto/definition.h"
+#include "proto/reason.h"
 
 enum {
     TAIL_SIZE = 16 * 1024,
@@ -224,9 +225,12 @@ static void add_facts(const struct news *news, const struct findings *found, str
     const char *reason = news->status == LEDGER_BLOCKED && found->problem[0] ? found->problem
                          : row->status                                       ? row->reason
                                                                              : "";
-    if (reason[0] && !strstr(letter->title, reason))
+    // The title already has the exit code.
+    bool is_in_title = row->status == LEDGER_FAILED && row->exit_code > 0 &&
+                       strcmp(reason, reason_make(REASON_EXIT, row->exit_code, "").packed) == 0;
+    if (reason[0] && !is_in_title)
         add_line(letter, "%s%s%s", found->part.status ? row->part_text : "", found->part.status ? ": " : "",
-                 reason);
+                 reason_text(reason).text);
 }
 
 static void add_good(const struct findings *found, struct letter *letter)

@@ -6,6 +6,7 @@
 #include "node/cli/output/grid.h"
 #include "node/cli/output/print.h"
 #include "node/io/json/reply_json.h"
+#include "proto/reason.h"
 
 enum { SHOWN_ID_SIZE = 4 };
 
@@ -47,7 +48,7 @@ static void add_row(struct grid *grid, const struct control_run *row)
     grid_add(grid, row->has_run ? print_format("%u", (unsigned)row->attempt).text : "-");
     grid_add(grid, has_taken ? print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text : "-");
     grid_add(grid, row->has_run ? print_hex(&row->run, SHOWN_ID_SIZE).text : "-");
-    grid_add(grid, row->reason);
+    grid_add(grid, reason_text(row->reason).text);
 }
 
 void part_rows_print(const struct part_rows *parts)

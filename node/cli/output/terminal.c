@@ -179,21 +179,9 @@ const char *terminal_reset(enum terminal_colour colour)
 
 enum terminal_colour terminal_colour_of(enum ledger_status status)
 {
-    switch (status) {
-    case LEDGER_OK:
-        return TERMINAL_GREEN;
-    case LEDGER_OPEN:
-        return TERMINAL_BLUE;
-    case LEDGER_SKIPPED:
-    case LEDGER_CANCELLED:
-    case LEDGER_BLOCKED:
-        return TERMINAL_YELLOW;
-    case LEDGER_DENIED:
-    case LEDGER_MISSED:
-    case LEDGER_LOST:
-    case LEDGER_TIMEOUT:
-    case LEDGER_FAILED:
-        return TERMINAL_RED;
-    }
-    return TERMINAL_PLAIN;
+    if (!ledger_status_is(status, LEDGER_IS_UNSUCCESSFUL))
+        return status == LEDGER_OK ? TERMINAL_GREEN : TERMINAL_BLUE;
+    // A blocked job may still catch up.
+    return ledger_status_is(status, LEDGER_IS_PROBLEM) && status != LEDGER_BLOCKED ? TERMINAL_RED
+                                                                                   : TERMINAL_YELLOW;
 }

@@ -13,6 +13,7 @@
 #include "node/core/ledger/streak.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/self/self.h"
+#include "proto/reason.h"
 
 #include <string.h>
 
@@ -112,10 +113,11 @@ static const char *trouble_at_owner(const struct api *api, const struct job *job
 struct api_job_state api_job_state(const struct api *api, const struct job *job)
 {
     // Only its owner knows that it has paused itself, or is too old for it.
-    const char *told = trouble_at_owner(api, job), *pause = told && streak_is_told(told) ? told : NULL;
+    const char *told = trouble_at_owner(api, job),
+               *pause = reason_code(told) == REASON_SELF_PAUSED ? told : NULL;
     const char *trouble = pause ? pause : jobs_complaint(api->jobs, job);
     const struct jobs_last last = last_of(job);
-    if (!trouble && told && strncmp(told, JOBS_DENIED, strlen(JOBS_DENIED)) == 0)
+    if (!trouble && reason_code(told) == REASON_JOB_DENIED)
         trouble = told;
     return (struct api_job_state){.trouble = trouble,
                                   .is_paused = job->spec.is_paused || pause,
@@ -155,9 +157,8 @@ static void reply_job(struct api *api, uint64_t client, const struct job *job, s
     struct control_job *out = &reply.is.job;
     struct buffer when = {0}, where = {0};
     struct owner_rank rank;
-    char blackout[BLACKOUT_TEXT_ROOM];
+    const struct reason blackout = blackout_explain(job, api->self->wall_ms);
     owner_rank(api->jobs, job, NULL, 0, &rank);
-    blackout_tell(job, api->self->wall_ms, blackout);
     word_job(api, job, &when, &where);
     out->paused = state.is_paused;
     out->running = job->run_count > 0;
@@ -167,7 +168,7 @@ static void reply_job(struct api *api, uint64_t client, const struct job *job, s
     out->next_ms = api_job_next_ms(api, job);
     out->last_due_ms = last.due_ms;
     out->last_status = last.status;
-    out->problem = state.trouble ? state.trouble : blackout;
+    out->problem = state.trouble ? state.trouble : blackout.packed;
     out->needs_person = state.needs_person;
     out->when = text_in(&when);
     out->where = text_in(&where);

@@ -14,8 +14,8 @@
 #include "node/core/ledger/retry.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/run/runs.h"
-#include "node/core/schedule/ending.h"
 #include "node/core/self/self.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -86,10 +86,10 @@ static void tell_trigger(const struct api *api, const struct history_due *due, c
 static const char *open_reason(const struct history_run *run)
 {
     if (run && run->is_live)
-        return "running";
+        return REASON_CONST(RUNNING);
     if (run && run->started_ms)
-        return "ended, being written down";
-    return "claimed, not started yet";
+        return REASON_CONST(FINISHING);
+    return REASON_CONST(CLAIMED);
 }
 
 // As the job is defined now: jitter is no part of a schedule.
@@ -108,14 +108,21 @@ static bool is_lost_for_good(const struct api *api, const struct history_due *du
            api->self->wall_ms - history_time_ms(due) > ANSWER_SETTLED_MS;
 }
 
+static bool is_total_limit(const char *reason)
+{
+    return reason_class(reason) == REASON_CLASS_TOTAL_LIMIT ||
+           reason_find(reason, REASON_FANOUT_TOTAL_LIMIT) ||
+           reason_code(reason) == REASON_LATE_BEYOND_TOTAL_LIMIT;
+}
+
 // An attempt that failed outweighs a later one that the total limit ended or kept from beginning, and yet
 // that is why it is over. "": it was not the total limit.
 static const char *limit_reason(const struct history_due *due)
 {
     for (size_t i = 0; i < due->run_count; i++)
-        if (due->runs[i].reason && ending_is_of_limit(due->runs[i].reason))
+        if (is_total_limit(due->runs[i].reason))
             return due->runs[i].reason;
-    return due->reason && ending_is_of_limit(due->reason) ? due->reason : "";
+    return is_total_limit(due->reason) ? due->reason : "";
 }
 
 // A rollout that stopped has failed until it is resumed; then parts are claimed again. No other whole is
@@ -150,7 +157,7 @@ static void tell_whole(const struct api *api, const struct history_due *whole, c
         return;
     row->status = LEDGER_OPEN;
     row->ended_ms = 0;
-    row->reason = "under way";
+    row->reason = REASON_CONST(IN_PROGRESS);
 }
 
 struct control_run api_run_row(struct api *api, const struct history_due *due,
@@ -195,7 +202,7 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
     row.usage = run->usage;
     if (row.status == LEDGER_OPEN && is_lost_for_good(api, due, run)) {
         row.status = LEDGER_LOST;
-        row.reason = "its machine was expelled before it said what became of it";
+        row.reason = REASON_CONST(EXECUTOR_EXPELLED);
     } else if (row.status == LEDGER_OPEN)
         row.reason = open_reason(run);
     else if (run->reason && run->status >= due->verdict)
@@ -336,7 +343,7 @@ static bool is_asked_for(struct api *api, const struct answer *answer, const str
     if (!answer->failed)
         return true;
     enum ledger_status status = due->part_count ? api_run_row(api, due, trigger).status : history_status(due);
-    return status != LEDGER_OK && status != LEDGER_OPEN;
+    return ledger_status_is(status, LEDGER_IS_UNSUCCESSFUL);
 }
 
 bool api_reply_if_asked(struct api *api, const struct answer *answer, const struct history_due *due)

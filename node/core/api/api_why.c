@@ -283,7 +283,7 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
     struct job *job = jobs_find(api->jobs, answer->job);
     struct control_reply reply = {.kind = CONTROL_REPLY_WHY};
     struct control_why *why = &reply.is.why;
-    char blackout[BLACKOUT_TEXT_ROOM] = "";
+    struct reason blackout = {0};
     char trigger[TRIGGER_TEXT_SIZE];
     struct reason absence;
     *why = nearest(job, answer->at_ms);
@@ -305,9 +305,9 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
         absence = explain_absence(api, job, why);
         why->reason = absence.packed;
         if (job && job->row && why->is_due)
-            blackout_tell(job, why->due_ms, blackout);
-        if (blackout[0])
-            why->reason = blackout;
+            blackout = blackout_explain(job, why->due_ms);
+        if (blackout.packed[0])
+            why->reason = blackout.packed;
     }
     answer_reply(api->answers, answer->client, &reply);
 }

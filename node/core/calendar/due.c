@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "crdt/stamp.h"
+#include "proto/reason.h"
 
 struct blackout {
     struct trigger *starts; // owned; NULL: one stretch from from_ms on
@@ -155,10 +156,10 @@ const char *due_limit(const struct due *due, int64_t at_ms)
 {
     int64_t end_ms;
     if (at_ms <= due->after_ms)
-        return "before not_before";
+        return REASON_CONST(BEFORE_NOT_BEFORE);
     if (at_ms > due->last_ms)
-        return "after not_after";
-    return due_is_blacked_out(due, at_ms, &end_ms) ? "blackout" : NULL;
+        return REASON_CONST(AFTER_NOT_AFTER);
+    return due_is_blacked_out(due, at_ms, &end_ms) ? REASON_CONST(BLACKOUT) : NULL;
 }
 
 void due_free(struct due *due)

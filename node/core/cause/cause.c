@@ -10,6 +10,7 @@
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/self/self.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -100,32 +101,23 @@ const char *cause_bars(const struct causes *causes, const struct job *job, const
     return is_judged_now ? blackout_reason(job, key->trigger, causes->self->wall_ms) : NULL;
 }
 
-void cause_tell(const struct causes *causes, const struct job *job, const struct known_key *key,
-                char out[CAUSE_TEXT_ROOM])
+struct reason cause_explain(const struct causes *causes, const struct job *job, const struct known_key *key)
 {
     switch (cause_trigger_kind(causes, job, key->trigger)) {
     case DEFINITION_BOOT:
-        snprintf(out, CAUSE_TEXT_ROOM, "boot");
-        return;
+        return reason_make(REASON_BY_BOOT);
     case DEFINITION_EVENT:
-        emissions_tell(causes, &key->cause, out);
-        return;
+        return emissions_explain(causes, &key->cause);
     case DEFINITION_MEMBER:
-        comings_tell(causes, &key->cause, out);
-        return;
+        return comings_explain(causes, &key->cause);
     case DEFINITION_FILE:
-        snprintf(out, CAUSE_TEXT_ROOM, "a file");
-        return;
+        return reason_make(REASON_BY_FILE);
     case DEFINITION_AFTER:
-        snprintf(out, CAUSE_TEXT_ROOM, "after ");
-        ends_tell(causes, job, key, out + strlen(out), CAUSE_TEXT_ROOM - strlen(out));
-        return;
+        return ends_explain(causes, job, key);
     case DEFINITION_NEWS:
-        snprintf(out, CAUSE_TEXT_ROOM, "%s", news_text(&key->cause));
-        return;
+        return reason_make(news_reason(&key->cause));
     default:
-        snprintf(out, CAUSE_TEXT_ROOM, "what happened");
-        return;
+        return reason_make(REASON_BY_UNKNOWN);
     }
 }
 

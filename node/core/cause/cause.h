@@ -9,12 +9,12 @@
 #include "node/core/ledger/known.h"
 #include "proto/definition.h"
 #include "proto/frame.h"
+#include "proto/reason.h"
 
 struct causes;
 struct job;
 
 enum {
-    CAUSE_TEXT_ROOM = 200,
     CAUSE_HOUR_MS = 3660 * 1000, // a little longer than the runner's, so that it never has to deny
     CAUSE_LATE_MS = 600 * 1000,  // what was claimed and did not start is started so much later still
     CAUSE_BOOT_MS = 3600 * 1000, // a boot job that cannot run for so long after its time waits no longer
@@ -43,8 +43,7 @@ bool cause_describe(const struct causes *causes, const struct job *job, const st
                     struct frame_start *start);
 // Why it may not start now; NULL: it may. Of what is judged by when it happened, nothing comes so far.
 const char *cause_bars(const struct causes *causes, const struct job *job, const struct known_key *key);
-// For people: "boot", "event main/deploy from anna".
-void cause_tell(const struct causes *causes, const struct job *job, const struct known_key *key,
-                char out[CAUSE_TEXT_ROOM]);
+// Returns what triggered the occurrence: "boot", "event main/deploy from anna".
+struct reason cause_explain(const struct causes *causes, const struct job *job, const struct known_key *key);
 
 #endif

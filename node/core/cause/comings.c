@@ -10,6 +10,7 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
+#include "proto/reason.h"
 #include "proto/sorted.h"
 
 #include <stdio.h>
@@ -135,12 +136,11 @@ bool comings_feed(struct causes *causes, const struct hash *cause)
     return change != NULL;
 }
 
-void comings_tell(const struct causes *causes, const struct hash *cause, char out[CAUSE_TEXT_ROOM])
+struct reason comings_explain(const struct causes *causes, const struct hash *cause)
 {
     const struct comings_change *change = comings_find(causes, cause);
     if (!change)
-        snprintf(out, CAUSE_TEXT_ROOM, "a change of members");
-    else
-        snprintf(out, CAUSE_TEXT_ROOM, "member %s %s", fleet_node_name(causes->fleet, &change->member.node),
-                 member_change_text(change->member.change));
+        return reason_make(REASON_BY_SOME_MEMBER);
+    return reason_make(REASON_BY_MEMBER, fleet_node_name(causes->fleet, &change->member.node),
+                       member_change_text(change->member.change));
 }

@@ -18,6 +18,7 @@
 #include "node/core/cause/cause.h"
 #include "proto/frame.h"
 #include "proto/ids.h"
+#include "proto/reason.h"
 
 struct causes;
 
@@ -60,7 +61,6 @@ void comings_keep_house(struct causes *causes); // each second
 const struct comings_change *comings_find(const struct causes *causes, const struct hash *cause);
 // The runner asked what this is about: sends what proves the node. False: no such change.
 bool comings_feed(struct causes *causes, const struct hash *cause);
-// "member n7 dead"
-void comings_tell(const struct causes *causes, const struct hash *cause, char out[CAUSE_TEXT_ROOM]);
+struct reason comings_explain(const struct causes *causes, const struct hash *cause); // see cause_explain
 
 #endif

@@ -8,6 +8,7 @@
 #include "node/core/self/clock.h"
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 
@@ -80,15 +81,14 @@ void emissions_keep_house(struct causes *causes)
     drop_from_disk(causes);
 }
 
-void emissions_tell(const struct causes *causes, const struct hash *cause, char out[CAUSE_TEXT_ROOM])
+struct reason emissions_explain(const struct causes *causes, const struct hash *cause)
 {
     const struct event_set_item *item = event_set_find(&causes->self->events, cause);
     const struct authority_log_operator *operator_ =
         item && !item->is_of_node ? authority_log_find_operator(&causes->self->authority, &item->signer)
                                   : NULL;
     if (!item)
-        snprintf(out, CAUSE_TEXT_ROOM, "an event that has expired");
-    else
-        snprintf(out, CAUSE_TEXT_ROOM, "event %s from %s", item->name,
-                 operator_ ? operator_->name : fleet_node_name(causes->fleet, &item->signer));
+        return reason_make(REASON_BY_EXPIRED_EVENT);
+    return reason_make(REASON_BY_EVENT, item->name,
+                       operator_ ? operator_->name : fleet_node_name(causes->fleet, &item->signer));
 }

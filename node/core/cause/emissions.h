@@ -16,6 +16,7 @@
 #include "node/core/cause/cause.h"
 #include "node/core/self/intake_outcome.h"
 #include "proto/bytes.h"
+#include "proto/reason.h"
 
 struct causes;
 
@@ -36,7 +37,6 @@ int emissions_take(struct causes *causes, struct bytes envelope, enum intake_ori
                    struct intake_note *note);
 void emissions_recheck(struct causes *causes);    // authority or directory changed
 void emissions_keep_house(struct causes *causes); // each second: those that have expired go
-// "event main/deploy from anna"
-void emissions_tell(const struct causes *causes, const struct hash *cause, char out[CAUSE_TEXT_ROOM]);
+struct reason emissions_explain(const struct causes *causes, const struct hash *cause); // see cause_explain
 
 #endif

@@ -16,6 +16,7 @@
 #include "node/core/self/runner_feed.h"
 #include "node/core/self/self.h"
 #include "proto/frame.h"
+#include "proto/reason.h"
 #include "proto/sorted.h"
 
 #include <stdio.h>
@@ -364,22 +365,18 @@ bool ends_send(struct causes *causes, const struct job *job, const struct known_
     return is_found;
 }
 
-void ends_tell(const struct causes *causes, const struct job *job, const struct known_key *key, char *out,
-               size_t room)
+struct reason ends_explain(const struct causes *causes, const struct job *job, const struct known_key *key)
 {
     struct ends_view view;
     struct ends_found found;
-    size_t used = 0;
+    struct reason reason = {0};
     bool is_found = find_again(causes, job, key, &view, &found);
-    snprintf(out, room, "another job");
-    for (size_t i = 0; is_found && i < found.count && used < room; i++) {
+    for (size_t i = 0; is_found && i < found.count; i++) {
         const struct upstream_end *end = &view.ends[found.chosen[i]];
-        char due[INSTANT_TEXT_SIZE] = "";
-        if (end->due_ms)
-            instant_print(end->due_ms, due);
-        used += (size_t)snprintf(out + used, room - used, "%s%s %s%s%s", i ? " and " : "",
-                                 name_short_job(end->job), ledger_status_text(end->status),
-                                 due[0] ? ", due " : "", due);
+        reason_append(
+            &reason,
+            reason_make(REASON_BY_UPSTREAM, end->job, ledger_status_text(end->status), end->due_ms).packed);
     }
     ends_view_deinit(&view);
+    return reason.packed[0] ? reason : reason_make(REASON_BY_SOME_UPSTREAM);
 }

@@ -24,6 +24,7 @@
 #include "proto/ids.h"
 #include "proto/ledger.h"
 #include "proto/limits.h"
+#include "proto/reason.h"
 
 struct causes;
 struct event_row;
@@ -100,8 +101,7 @@ bool ends_show(struct causes *causes, const struct job *job, const struct known_
 // The same to another node, which is to run it; NULL: to nobody.
 bool ends_send(struct causes *causes, const struct job *job, const struct known_key *key,
                const struct node_id *to);
-// "backup ok, due 2026-05-03T02:30:00Z" or "another job".
-void ends_tell(const struct causes *causes, const struct job *job, const struct known_key *key, char *out,
-               size_t room);
+// Returns the upstream results that triggered the occurrence, one clause each.
+struct reason ends_explain(const struct causes *causes, const struct job *job, const struct known_key *key);
 
 #endif

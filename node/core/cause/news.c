@@ -3,6 +3,7 @@
 #include "node/core/ledger/occurrence.h"
 #include "proto/bytes.h"
 #include "proto/limits.h"
+#include "proto/reason.h"
 
 #include <string.h>
 
@@ -57,18 +58,18 @@ bool news_decode(const struct hash *cause, struct news *ret_news)
     return true;
 }
 
-const char *news_text(const struct hash *cause)
+enum reason_code news_reason(const struct hash *cause)
 {
-    static const char *const OF_JOBS[] = {[NEWS_BEGAN] = "news that a job went wrong",
-                                          [NEWS_STILL] = "news that a job is still not well",
-                                          [NEWS_WELL] = "news that a job is well again",
-                                          [NEWS_PASSED] = "news that a job went wrong, and is well again"};
+    static const enum reason_code OF_JOBS[] = {[NEWS_BEGAN] = REASON_BY_ALERT_FAILING,
+                                               [NEWS_STILL] = REASON_BY_ALERT_STILL_FAILING,
+                                               [NEWS_WELL] = REASON_BY_ALERT_RECOVERED,
+                                               [NEWS_PASSED] = REASON_BY_ALERT_FAILED_AND_RECOVERED};
     struct news news;
     if (!news_decode(cause, &news))
-        return "news";
+        return REASON_BY_ALERT;
     if (news.status)
         return OF_JOBS[news.kind];
-    return news.kind == NEWS_WELL ? "news that a machine is back" : "news that a machine is away";
+    return news.kind == NEWS_WELL ? REASON_BY_ALERT_NODE_ONLINE : REASON_BY_ALERT_NODE_OFFLINE;
 }
 
 // --- what was told ---

@@ -18,6 +18,7 @@
 
 #include "proto/ids.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 
 enum {
     NEWS_PATIENCE_MS_DEFAULT = 600 * 1000, // with what is away or blocked: a reboot is no news
@@ -43,7 +44,7 @@ struct news {
 struct node_id news_subject(const char *job, uint64_t life);
 struct hash news_encode(const struct news *news);
 bool news_decode(const struct hash *cause, struct news *ret_news) WARN_UNUSED;
-const char *news_text(const struct hash *cause); // "news that a job is well again"
+enum reason_code news_reason(const struct hash *cause); // of the run that sends this alert
 
 enum news_fate { NEWS_UNDER_WAY, NEWS_DELIVERED, NEWS_UNDELIVERED };
 

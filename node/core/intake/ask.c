@@ -26,6 +26,7 @@
 #include "proto/definition.h"
 #include "proto/frame.h"
 #include "proto/message.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -225,19 +226,16 @@ static void tell(struct intake *intake, const struct ask_question *question, str
     buffer_deinit(&body);
 }
 
-enum { TROUBLE_ROOM = 256 };
-
 // What the asker cannot see for itself: it may run a later version.
-static const char *trouble_of(const struct intake *intake, const struct job *job, char room[TROUBLE_ROOM])
+static const char *trouble_of(const struct intake *intake, const struct job *job, struct reason *buffer)
 {
     const struct definition *definition = job->spec.is_denied ? jobs_definition(intake->jobs, job) : NULL;
     const char *need = definition ? definition_find_unmet_need(definition) : NULL;
     if (!need)
         return jobs_trouble(job);
-    snprintf(room, TROUBLE_ROOM,
-             JOBS_DENIED "it needs %.40s, and %.63s is too old; upgrade it, then `katydid restart`", need,
-             fleet_node_name(intake->fleet, &intake->self->id));
-    return room;
+    const char *node = fleet_node_name(intake->fleet, &intake->self->id);
+    *buffer = reason_make(REASON_JOB_DENIED, reason_make(REASON_OWNER_TOO_OLD, need, node).packed);
+    return buffer->packed;
 }
 
 // From memory, as many as fit into each message.
@@ -248,8 +246,8 @@ static void tell_latest(struct intake *intake, const struct node_id *to, const s
     const struct ask_question question = {.from = *to, .number = ask->number};
     for (size_t i = 0; i < intake->jobs->count; i++) {
         const struct job *job = intake->jobs->items[i];
-        char room[TROUBLE_ROOM];
-        const char *trouble = trouble_of(intake, job, room);
+        struct reason buffer;
+        const char *trouble = trouble_of(intake, job, &buffer);
         bool is_news =
             trouble || (ask->failed ? jobs_went_wrong(&job->outcomes.last) : job->outcomes.last.due_ms != 0);
         if (job->tenure.role != TENURE_OWNER || !is_news || (ask->job[0] && strcmp(ask->job, job->name) != 0))

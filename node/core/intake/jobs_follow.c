@@ -40,6 +40,7 @@
 #include "proto/ids.h"
 #include "proto/member.h"
 #include "proto/name.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -64,7 +65,7 @@ static void compile(struct job *job, const struct definition *definition, struct
     if (outcome == DUE_NO_CALENDAR)
         outcome = blackout_open(&begun, zone, &slot->barred, &error);
     if (outcome == DUE_REFUSED)
-        jobs_set_problem(job, "trigger %u: %.200s", slot->trigger + 1u, error.text);
+        jobs_set_problem(job, reason_make(REASON_TRIGGER_INVALID, slot->trigger + 1u, error.text).packed);
 }
 
 // Compiles every trigger. It waits for its zone, and says so; where that is unknown others own the job.
@@ -79,7 +80,7 @@ static void compile_all(struct intake *intake, struct job *job)
     if (!zone && !due_needs_zone(definition))
         zone = zone_utc();
     if (!zone && !*problem) {
-        jobs_set_problem(job, JOBS_WAITING " for its time zone");
+        jobs_set_problem(job, REASON_CONST(ZONE_LOADING));
         if (!job->spec.zone_requested_ms)
             job->spec.zone_requested_ms = intake->self->now_ms;
         return;
@@ -145,6 +146,11 @@ static bool is_outside_term(const struct intake *intake, const struct job *job)
            is_postdated(intake, job);
 }
 
+static void deny(struct job *job, const char *cause)
+{
+    jobs_set_problem(job, reason_make(REASON_JOB_DENIED, cause).packed);
+}
+
 // A revoked signer, or one whose term is over: what runs no more, and what to do about it.
 static void judge_signer(const struct intake *intake, struct job *job)
 {
@@ -152,13 +158,13 @@ static void judge_signer(const struct intake *intake, struct job *job)
         authority_log_find_operator(&intake->self->authority, &job->spec.signer);
     enum permission permission = table_job_permission(job->row);
     if (permission == PERMISSION_REVOKED)
-        jobs_set_problem(job, "denied: signer revoked; `katydid key revoke %s --adopt` takes it over",
-                         signer->name);
+        deny(job, reason_make(REASON_SIGNER_REVOKED, signer->name).packed);
     else if (permission)
-        jobs_set_problem(job, "denied: %s", permission_text(permission));
+        deny(job, reason_make(REASON_NOT_PERMITTED, permission_text(permission)).packed);
     else
-        jobs_set_problem(job, "denied: term of its signer %s; `katydid key grant %s --expires TIME`",
-                         is_postdated(intake, job) ? "is dated far ahead" : "ended", signer->name);
+        deny(job, reason_make(is_postdated(intake, job) ? REASON_SIGNER_POSTDATED : REASON_SIGNER_EXPIRED,
+                              signer->name)
+                      .packed);
 }
 
 // What keeps a job from running anywhere, whoever owns it.
@@ -170,12 +176,11 @@ static void judge(const struct intake *intake, struct job *job)
     if (!table_job_is_runnable(job->row) || job->spec.is_signer_expired)
         judge_signer(intake, job);
     else if (definition_find_unmet_need(definition))
-        jobs_set_problem(job, "denied: it needs %.60s, which this version has not",
-                         definition_find_unmet_need(definition));
+        deny(job, reason_make(REASON_FEATURE_UNSUPPORTED, definition_find_unmet_need(definition)).packed);
     else if (cannot_be_counted(definition))
-        jobs_set_problem(job, "denied: `count` counts due times, and the job has none");
+        deny(job, reason_make(REASON_COUNT_WITHOUT_SCHEDULE).packed);
     else if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
-        jobs_set_problem(job, "denied: it needs at-most-once, which this version has not");
+        deny(job, reason_make(REASON_AT_MOST_ONCE_UNSUPPORTED).packed);
     else
         job->spec.is_denied = false;
 }
@@ -205,7 +210,7 @@ static void follow_spread(struct intake *intake, struct job *job, const struct d
 {
     if (!job->row || job->spec.is_per_node == (definition->spread == DEFINITION_SPREAD_ALL))
         return;
-    schedule_abandon(intake->schedule, job, "the schedule was changed after it was claimed");
+    schedule_abandon(intake->schedule, job, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
     takeover_drop(intake->takeovers, job);
 }
 
@@ -263,7 +268,7 @@ static void follow_deletion(struct intake *intake, struct job *job)
     follow_ends(intake, job, NULL);
     coalesce_write_job(intake->runs, job->name);
     jobs_free_triggers(job);
-    schedule_abandon(intake->schedule, job, "the job was deleted");
+    schedule_abandon(intake->schedule, job, REASON_CONST(JOB_DELETED));
     tenure_end(&job->tenure);
     schedule_job(intake->schedule, job);
     jobs_forget_if_gone(intake->jobs, job);
@@ -419,8 +424,11 @@ void jobs_follow_zone(struct intake *intake, const struct frame *frame)
     item->zone = zone;
     item->problem[0] = 0;
     if (!zone)
-        snprintf(item->problem, sizeof item->problem, "time zone %.60s is unknown on this machine: %s",
-                 item->name, frame->data.size ? zone_outcome_text(outcome) : "install or update tzdata");
+        reason_copy(item->problem, sizeof item->problem,
+                    (frame->data.size
+                         ? reason_make(REASON_ZONE_INVALID, item->name, zone_outcome_text(outcome))
+                         : reason_make(REASON_ZONE_UNKNOWN, item->name))
+                        .packed);
     tell_others(intake);
     recompile_zone(intake, item->name);
     zone_free(old);

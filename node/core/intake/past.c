@@ -27,6 +27,7 @@
 #include "proto/control.h"
 #include "proto/definition.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -309,15 +310,16 @@ static void write_verdict(struct intake *intake, const struct past_view *view,
 static void close_claim(struct intake *intake, const struct past_view *view, const struct history_due *due,
                         enum fate fate)
 {
-    char reason[128];
+
     const struct history_run *run = &due->runs[due->run_count - 1];
-    snprintf(reason, sizeof reason, "%.63s %s", fleet_node_name(intake->fleet, &run->executor),
-             fate == FATE_LOST ? "died after claiming" : "had claimed it and gave it up");
+    const struct reason reason =
+        reason_make(fate == FATE_LOST ? REASON_EXECUTOR_DIED : REASON_CLAIM_ABANDONED,
+                    fleet_node_name(intake->fleet, &run->executor));
     const struct ledger_verdict verdict = {.occurrence = known_occurrence(due->job, due->life, &due->key),
                                            .last_due_ms = due->key.due_ms,
                                            .count = 1,
                                            .status = fate == FATE_LOST ? LEDGER_LOST : LEDGER_MISSED,
-                                           .reason = reason,
+                                           .reason = reason.packed,
                                            .at_ms = intake->self->wall_ms};
     write_verdict(intake, view, &verdict);
 }
@@ -372,11 +374,10 @@ static bool settle_stretch(struct intake *intake, const struct past_view *view, 
     struct known_key key = {.schedule_version = item->schedule_version,
                             .trigger = (uint16_t)trigger,
                             .target = jobs_target(intake->jobs, &view->job)};
-    struct ledger_verdict verdict = {
-        .status = LEDGER_MISSED,
-        .reason = item->is_deleted ? "no node was there to start it before the job was deleted"
-                                   : "no node was there to start it before the schedule was changed",
-        .at_ms = intake->self->wall_ms};
+    struct ledger_verdict verdict = {.status = LEDGER_MISSED,
+                                     .reason = item->is_deleted ? REASON_CONST(NO_NODE_BEFORE_DELETION)
+                                                                : REASON_CONST(NO_NODE_BEFORE_CHANGE),
+                                     .at_ms = intake->self->wall_ms};
     int64_t start_ms;
     if (!due || !due_next(due, item->decided_ms[trigger], &key.due_ms) || key.due_ms > item->until_ms)
         return false;
@@ -384,7 +385,7 @@ static bool settle_stretch(struct intake *intake, const struct past_view *view, 
     int64_t end_ms = blackout_end_ms(due, key.due_ms);
     if (end_ms) {
         verdict.status = LEDGER_SKIPPED;
-        verdict.reason = "blackout";
+        verdict.reason = REASON_CONST(BLACKOUT);
         until_ms = MIN_OF(until_ms, end_ms - 1);
     } else if (due_next_blackout(due, key.due_ms, &start_ms)) {
         until_ms = MIN_OF(until_ms, start_ms - 1);

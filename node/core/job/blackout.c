@@ -5,6 +5,7 @@
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/job/jobs.h"
 #include "proto/definition.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,19 +20,17 @@ int64_t blackout_end_ms(const struct due *due, int64_t at_ms)
     return end_ms;
 }
 
-void blackout_tell(const struct job *job, int64_t at_ms, char out[BLACKOUT_TEXT_ROOM])
+struct reason blackout_explain(const struct job *job, int64_t at_ms)
 {
-    char until[INSTANT_TEXT_SIZE];
     int64_t end_ms = 0, later_ms;
     const struct due *due = NULL;
     for (size_t i = 0; i < job->trigger_count && !end_ms; i++)
         if ((due = job->triggers[i].compiled))
             end_ms = blackout_end_ms(due, at_ms);
-    instant_print(end_ms, until);
-    out[0] = 0;
-    if (end_ms) // it may run into more than are looked at
-        snprintf(out, BLACKOUT_TEXT_ROOM, "blackout until %s%s",
-                 due_is_blacked_out(due, end_ms, &later_ms) ? "at least " : "", until);
+    if (!end_ms)
+        return (struct reason){0};
+    bool is_longer = due_is_blacked_out(due, end_ms, &later_ms); // more than JOINED_MAX are adjacent
+    return reason_make(is_longer ? REASON_BLACKOUT_UNTIL_AT_LEAST : REASON_BLACKOUT_UNTIL, end_ms);
 }
 
 int blackout_open(const struct definition *definition, const struct zone *zone, struct blackout **ret,

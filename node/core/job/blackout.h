@@ -8,6 +8,7 @@
 #define NODE_CORE_JOB_BLACKOUT_H
 
 #include "proto/base.h"
+#include "proto/reason.h"
 
 struct definition;
 struct due;
@@ -15,8 +16,6 @@ struct job;
 struct trigger_state;
 struct trigger_error;
 struct zone;
-
-enum { BLACKOUT_TEXT_ROOM = 64 };
 
 struct blackout {       // of one trigger without a calendar
     struct due *limits; // owned
@@ -37,7 +36,7 @@ const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_
 int64_t blackout_end_ms(const struct due *due, int64_t at_ms);
 // The same of a trigger without a calendar.
 int64_t blackout_slot_end_ms(const struct trigger_state *slot, int64_t at_ms);
-// "blackout until 2027-03-28T01:30:00.000Z" where the job lies in one at this time; else "".
-void blackout_tell(const struct job *job, int64_t at_ms, char out[BLACKOUT_TEXT_ROOM]);
+// Returns when the blackout that covers `at_ms` ends; the empty reason if there is none.
+struct reason blackout_explain(const struct job *job, int64_t at_ms);
 
 #endif

@@ -18,6 +18,7 @@
 #include "proto/definition.h"
 #include "proto/frame.h"
 #include "proto/member.h"
+#include "proto/reason.h"
 #include "proto/sorted.h"
 
 #include <stdio.h>
@@ -193,7 +194,7 @@ bool jobs_set_trouble(struct trigger_state *slot, const char *text)
 
 const char *jobs_trouble(const struct job *job)
 {
-    if (job->stall && streak_is_told(job->stall->reason))
+    if (job->stall && reason_code(job->stall->reason) == REASON_SELF_PAUSED)
         return job->stall->reason;
     for (size_t i = 0; !job->spec.is_paused && i < job->trigger_count; i++)
         if (job->triggers[i].trouble)
@@ -210,7 +211,7 @@ const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job)
 
 const char *jobs_complaint(const struct jobs *jobs, const struct job *job)
 {
-    bool waits = job->problem && strncmp(job->problem, JOBS_WAITING, strlen(JOBS_WAITING)) == 0;
+    bool waits = reason_code(job->problem) == REASON_ZONE_LOADING;
     if (job->problem && !(waits && jobs->self->now_ms - job->spec.zone_requested_ms < JOBS_ZONE_MS))
         return job->problem;
     if (job->stall && job->stall->status == LEDGER_BLOCKED)
@@ -231,8 +232,7 @@ int64_t jobs_resumed_ms(const struct job *job)
 
 bool jobs_went_wrong(const struct jobs_last *last)
 {
-    return last->due_ms && last->status != LEDGER_OPEN && last->status != LEDGER_OK &&
-           last->status != LEDGER_SKIPPED && last->status != LEDGER_CANCELLED;
+    return last->due_ms && ledger_status_is(last->status, LEDGER_IS_PROBLEM);
 }
 
 void jobs_note_last(struct jobs_last *last, enum ledger_status status, int64_t due_ms)
@@ -241,13 +241,10 @@ void jobs_note_last(struct jobs_last *last, enum ledger_status status, int64_t d
         *last = (struct jobs_last){due_ms, status};
 }
 
-void jobs_set_problem(struct job *job, const char *format, ...)
+void jobs_set_problem(struct job *job, const char *reason)
 {
-    char text[256];
-    FORMAT_TEXT(text, format);
-    name_trim(text);
     jobs_clear_problem(job);
-    job->problem = base_copy_text(text);
+    job->problem = base_copy_text(reason);
 }
 
 uint8_t jobs_pending_cause(const struct jobs *jobs, const struct jobs_pending *pending)

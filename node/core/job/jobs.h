@@ -95,9 +95,6 @@ struct job_early_takeover { // a node that took the job over out of turn (owners
     uint8_t count;     // how often since then
 };
 
-#define JOBS_WAITING "waiting"  // so begins a problem that time will mend
-#define JOBS_DENIED  "denied: " // and one for which its due times are denied
-
 enum {
     JOBS_ZONE_MS = 1000,   // reading a time zone takes less
     JOBS_QUEUED_MS = 1000, // to have waited for less is not worth a word
@@ -287,8 +284,8 @@ bool jobs_prefers(const struct jobs_reach *reach, const struct directory_node *n
 // The time zone its due times hang on, as members tell of zones (proto/member.h); 0: none, or UTC.
 uint32_t jobs_zone_tag(const struct definition *definition);
 
-// Why the job cannot be scheduled here. What begins with JOBS_WAITING is nobody's concern yet.
-void jobs_set_problem(struct job *job, const char *format, ...) PRINTF_LIKE(2, 3);
+// Records why the job cannot be scheduled here. Problems and troubles are packed reasons (proto/reason.h).
+void jobs_set_problem(struct job *job, const char *reason);
 void jobs_clear_problem(struct job *job);
 // What is amiss with what a trigger waits for; "": nothing is. False: it was the same before.
 bool jobs_set_trouble(struct trigger_state *slot, const char *text);

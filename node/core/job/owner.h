@@ -9,6 +9,7 @@
 
 #include "node/core/job/owner_view.h"
 #include "proto/ids.h"
+#include "proto/reason.h"
 
 struct job;
 struct jobs;
@@ -30,8 +31,6 @@ struct owner_rank {
     size_t count;
     bool nobody_eligible; // keepers there are, but none of them may run the job
 };
-
-enum { OWNER_CLOCK_ROOM = 128 };
 
 // Jobs stand in line until it is worked out whose they are; first come, first served. After a change of
 // membership that is all of them, and no step may take so long that the others hear nothing of this node.
@@ -61,12 +60,11 @@ bool owner_may_keep(const struct jobs *jobs, const struct job *job, const struct
 bool owner_trusts_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id);
 // Nor does a node own a job whose time zone it does not know.
 bool owner_knows_zone(const struct jobs *jobs, const struct job *job, const struct node_id *id);
-// What is wrong with the clock of a node that may not own the job for its sake: "a clock that is not
-// trusted".
-void owner_tell_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id,
-                      char out[OWNER_CLOCK_ROOM]);
-// Why nobody may run it, node by node: ": n1 has no role=gateway, n2 is away", as much as fits.
-void owner_explain(const struct jobs *jobs, const struct job *job, char *out, size_t size);
+// Returns why the clock of node `id`, called `name` in the reason, keeps the node from owning the job.
+struct reason owner_explain_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id,
+                                  const char *name);
+// Returns why no node may run the job: one clause per node, for the first four nodes.
+struct reason owner_explain(const struct jobs *jobs, const struct job *job);
 
 void owners_deinit(struct owners *owners);
 // Something that ownership depends on has changed for this job: in line, unless it stands there. For all jobs

@@ -2,7 +2,6 @@
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "node/core/calendar/duration.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
@@ -11,6 +10,7 @@
 #include "proto/authority.h"
 #include "proto/definition.h"
 #include "proto/name.h"
+#include "proto/reason.h"
 #include "proto/typo.h"
 
 #include <stdio.h>
@@ -25,20 +25,17 @@ struct explaining {
     const struct jobs *jobs;
     const struct job *job;
     const struct definition *definition;
-    char *out;
-    size_t size, used;
+    struct reason causes;
     size_t told, left;
 };
 
-static void add(struct explaining *explaining, const char *name, const char *verb, const char *what)
+static void add(struct explaining *explaining, struct reason cause)
 {
     if (explaining->told == EXPLAIN_NODE_MAX) {
         explaining->left++;
         return;
     }
-    int size = snprintf(explaining->out + explaining->used, explaining->size - explaining->used,
-                        "%s %.40s %s%s", explaining->told ? "," : ":", name, verb, what);
-    explaining->used = MIN_OF(explaining->used + (size_t)size, explaining->size - 1);
+    reason_append(&explaining->causes, cause.packed);
     explaining->told++;
 }
 
@@ -58,22 +55,17 @@ static bool is_named(const struct explaining *explaining, const struct directory
     return !name[0] || strcmp(name, node->name) == 0;
 }
 
-void owner_tell_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id,
-                      char out[OWNER_CLOCK_ROOM])
+struct reason owner_explain_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id,
+                                  const char *name)
 {
     const uint32_t error_ms = fleet_clock_error_ms(jobs->fleet, id);
-    char limit[DURATION_TEXT_SIZE], error[DURATION_TEXT_SIZE];
-    duration_print(job->spec.max_clock_error_ms, limit);
-    duration_print(error_ms, error);
     if (!fleet_trusts_clock(jobs->fleet, id, 0))
-        snprintf(out, OWNER_CLOCK_ROOM, "a clock that is not trusted");
-    else if (error_ms == CLOCK_ERROR_UNKNOWN)
-        snprintf(out, OWNER_CLOCK_ROOM, "a clock of unknown error, and the job allows %s", limit);
-    else if (error_ms == UINT32_MAX)
-        snprintf(out, OWNER_CLOCK_ROOM, "a clock that may be wrong by more than a minute; the job allows %s",
-                 limit);
-    else
-        snprintf(out, OWNER_CLOCK_ROOM, "a clock that may be wrong by %s; the job allows %s", error, limit);
+        return reason_make(REASON_NODE_CLOCK_UNTRUSTED, name);
+    if (error_ms == CLOCK_ERROR_UNKNOWN)
+        return reason_make(REASON_NODE_CLOCK_ERROR_UNKNOWN, name, job->spec.max_clock_error_ms);
+    if (error_ms == UINT32_MAX)
+        return reason_make(REASON_NODE_CLOCK_FAR_OFF, name, job->spec.max_clock_error_ms);
+    return reason_make(REASON_NODE_CLOCK_IMPRECISE, name, error_ms, job->spec.max_clock_error_ms);
 }
 
 // Of those that may run it, does nobody know its time zone? Then one sentence tells it all.
@@ -90,44 +82,36 @@ static bool is_zone_unknown(const struct jobs *jobs, const struct job *job)
     return unknown_count > 0;
 }
 
-static void explain_node(struct explaining *explaining, const struct directory_node *node, bool matching)
+static struct reason explain_node(const struct explaining *explaining, const struct directory_node *node)
 {
     const struct jobs *jobs = explaining->jobs;
     const struct label *missing = find_missing(node, &explaining->definition->where);
     const struct resources_item *lack = jobs_find_lack(jobs->fleet, explaining->definition, &node->id);
     bool is_self = node_id_equal(&node->id, &jobs->self->id);
-    if (matching != !missing)
-        return;
-    if (missing) {
-        char label[2 * NAME_ROOM + 2];
-        snprintf(label, sizeof label, "%s=%s", missing->key, missing->value);
-        add(explaining, node->name, "has no ", label);
-    } else if (lack) {
-        char amount[RESOURCES_TEXT_ROOM], text[RESOURCES_NAME_ROOM + RESOURCES_TEXT_ROOM];
+    if (missing)
+        return reason_make(REASON_NODE_LACKS_LABEL, node->name, missing->key, missing->value);
+    if (lack) {
+        char amount[RESOURCES_TEXT_ROOM];
         resources_print(lack, true, amount);
-        snprintf(text, sizeof text, "%s=%s", lack->name, amount);
-        add(explaining, node->name, "has less than ", text);
-    } else if (!definition_allows_name(explaining->definition, node->name)) {
-        add(explaining, node->name, "is ruled out by not_node", "");
-    } else if (!jobs_runs_on(jobs, explaining->job, &node->id)) {
-        add(explaining, node->name, "is beyond the scope of its signer", "");
-    } else if (!is_self && fleet_is_gone(jobs->fleet, &node->id)) {
-        add(explaining, node->name, "is away", "");
-    } else if (is_self && jobs->self->drained) {
-        add(explaining, node->name, "is drained", "");
-    } else if (is_self && !fleet_takes_work(jobs->fleet) && jobs->self->storage == EVENT_STORAGE_FULL) {
-        add(explaining, node->name, "has a full disk", "");
-    } else if (!fleet_is_counted(jobs->fleet, &node->id)) {
-        add(explaining, node->name, "was not heard yet", "");
-    } else if (!owner_knows_zone(jobs, explaining->job, &node->id)) {
-        add(explaining, node->name, "does not know the time zone", "");
-    } else if (fleet_may_own(jobs->fleet, &node->id)) {
-        char clock[OWNER_CLOCK_ROOM];
-        owner_tell_clock(jobs, explaining->job, &node->id, clock);
-        add(explaining, node->name, "has ", clock);
-    } else {
-        add(explaining, node->name, "takes no work", "");
+        return reason_make(REASON_NODE_LACKS_RESOURCE, node->name, lack->name, amount);
     }
+    if (!definition_allows_name(explaining->definition, node->name))
+        return reason_make(REASON_NODE_RULED_OUT, node->name);
+    if (!jobs_runs_on(jobs, explaining->job, &node->id))
+        return reason_make(REASON_NODE_OUT_OF_SCOPE, node->name);
+    if (!is_self && fleet_is_gone(jobs->fleet, &node->id))
+        return reason_make(REASON_NODE_OFFLINE, node->name);
+    if (is_self && jobs->self->drained)
+        return reason_make(REASON_NODE_DRAINED, node->name);
+    if (is_self && !fleet_takes_work(jobs->fleet) && jobs->self->storage == EVENT_STORAGE_FULL)
+        return reason_make(REASON_NODE_DISK_FULL, node->name);
+    if (!fleet_is_counted(jobs->fleet, &node->id))
+        return reason_make(REASON_NODE_NOT_SEEN, node->name);
+    if (!owner_knows_zone(jobs, explaining->job, &node->id))
+        return reason_make(REASON_NODE_LACKS_ZONE, node->name);
+    if (fleet_may_own(jobs->fleet, &node->id))
+        return owner_explain_clock(jobs, explaining->job, &node->id, node->name);
+    return reason_make(REASON_NODE_UNAVAILABLE, node->name);
 }
 
 static bool is_member(const struct jobs *jobs, const struct directory_node *node)
@@ -138,8 +122,7 @@ static bool is_member(const struct jobs *jobs, const struct directory_node *node
 static void add_guess(struct explaining *explaining, const struct typo *typo)
 {
     if (typo->meant[0])
-        snprintf(explaining->out + explaining->used, explaining->size - explaining->used, "; %s",
-                 typo_hint(typo, "").text);
+        reason_append(&explaining->causes, reason_make(REASON_DID_YOU_MEAN, typo->meant).packed);
 }
 
 // A name that some node once had is no slip of the fingers.
@@ -148,7 +131,7 @@ static void explain_name(struct explaining *explaining)
     const struct jobs *jobs = explaining->jobs;
     struct typo typo = {.typed = explaining->definition->node};
     size_t count = 0;
-    add(explaining, typo.typed, "is no member", "");
+    add(explaining, reason_make(REASON_NODE_UNKNOWN, typo.typed));
     for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));) {
         if (is_named(explaining, node))
             return;
@@ -176,35 +159,34 @@ static bool explain_label(struct explaining *explaining, const struct label *wan
             typo_offer(&typo, had);
         }
     }
-    add(explaining, "none", "has ", typed);
+    add(explaining, reason_make(REASON_NO_NODE_HAS_LABEL, typed));
     add_guess(explaining, &typo);
     return true;
 }
 
 // Those that would match come first: they are what people wait for.
-void owner_explain(const struct jobs *jobs, const struct job *job, char *out, size_t size)
+struct reason owner_explain(const struct jobs *jobs, const struct job *job)
 {
     const struct definition *definition = jobs_definition(jobs, job);
-    struct explaining explaining = {
-        .jobs = jobs, .job = job, .definition = definition, .out = out, .size = size};
+    struct explaining explaining = {.jobs = jobs, .job = job, .definition = definition};
     bool is_known = false;
-    if (is_zone_unknown(jobs, job)) {
-        snprintf(out, size, ": none knows the time zone %.63s; install or update tzdata", definition->zone);
-        return;
-    }
+    if (is_zone_unknown(jobs, job))
+        return reason_make(REASON_NO_NODE_KNOWS_ZONE, definition->zone);
     for (size_t i = 0; i < definition->where.count; i++)
         if (explain_label(&explaining, &definition->where.items[i]))
-            return;
+            return explaining.causes;
     for (int matching = 1; matching >= 0; matching--)
         for (const struct directory_node *node = NULL;
              (node = directory_next(&jobs->self->directory, node));) {
             if (!is_member(jobs, node) || !is_named(&explaining, node))
                 continue;
             is_known = true;
-            explain_node(&explaining, node, matching);
+            if (matching == !find_missing(node, &definition->where))
+                add(&explaining, explain_node(&explaining, node));
         }
     if (!is_known && definition->node[0])
         explain_name(&explaining);
     if (explaining.left)
-        snprintf(out + explaining.used, size - explaining.used, ", and %zu more", explaining.left);
+        reason_append(&explaining.causes, reason_make(REASON_MORE_NODES, explaining.left).packed);
+    return explaining.causes;
 }

@@ -8,6 +8,7 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/self/self.h"
 #include "proto/definition.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -178,19 +179,16 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
     return best.place.id != NULL;
 }
 
-void placement_explain(const struct jobs *jobs, const struct job *job, const struct known_key *key, char *out,
-                       size_t size)
+struct reason placement_explain(const struct jobs *jobs, const struct job *job, const struct known_key *key)
 {
     const struct order *order = find_order(jobs, key);
     const struct node_id *node = is_pinned(key)                                  ? &key->target
                                  : order && job->spec.fanout_kind != PARTS_NODES ? order->targets
                                                                                  : NULL;
-    if (!node) {
-        snprintf(out, size, "no node that may run it is left for it");
-        return;
-    }
-    snprintf(out, size, "%.63s %s", fleet_node_name(jobs->fleet, node),
-             !fleet_is_counted(jobs->fleet, node) ? "is away"
-             : !fleet_may_own(jobs->fleet, node)  ? "takes no work"
-                                                  : "may not run it");
+    if (!node)
+        return reason_make(REASON_NO_NODE_LEFT);
+    enum reason_code code = !fleet_is_counted(jobs->fleet, node) ? REASON_NODE_OFFLINE
+                            : !fleet_may_own(jobs->fleet, node)  ? REASON_NODE_UNAVAILABLE
+                                                                 : REASON_NODE_NOT_ALLOWED;
+    return reason_make(code, fleet_node_name(jobs->fleet, node));
 }

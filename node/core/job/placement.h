@@ -9,6 +9,7 @@
 #define NODE_CORE_JOB_PLACEMENT_H
 
 #include "proto/ids.h"
+#include "proto/reason.h"
 
 struct job;
 struct jobs;
@@ -27,9 +28,8 @@ bool placement_is_needed(const struct jobs *jobs, const struct job *job, const s
 // False: no node will do.
 bool placement_choose(struct jobs *jobs, const struct job *job, const struct placement_wish *wish,
                       struct node_id *ret_node);
-// Why none would: "n2 is away".
-void placement_explain(const struct jobs *jobs, const struct job *job, const struct known_key *key, char *out,
-                       size_t size);
+// Returns why the occurrence cannot be placed on any node.
+struct reason placement_explain(const struct jobs *jobs, const struct job *job, const struct known_key *key);
 // May an order that names nodes be carried out on this one? True of all that no such order made due.
 bool placement_is_ordered(const struct jobs *jobs, const struct known_key *key, const struct node_id *node);
 

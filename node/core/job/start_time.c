@@ -10,6 +10,7 @@
 #include "proto/change.h"
 #include "proto/definition.h"
 #include "proto/ids.h"
+#include "proto/reason.h"
 
 bool start_time_is_caught_up(const struct known_key *key, int64_t claimed_ms)
 {
@@ -72,9 +73,8 @@ bool start_time_is_over(const struct jobs *jobs, const struct job *job, const st
 
 const char *start_time_why_over(const struct jobs *jobs, const struct job *job, const struct known_key *key)
 {
-    return jobs->self->wall_ms > start_time_limit_ms(jobs, job, key)
-               ? "its total limit passed before it could start"
-               : "its deadline passed before it could start";
+    return jobs->self->wall_ms > start_time_limit_ms(jobs, job, key) ? REASON_CONST(TOTAL_LIMIT_BEFORE_START)
+                                                                     : REASON_CONST(DEADLINE_PASSED);
 }
 
 // What of a span from an instant on lies before the deadline.

@@ -26,7 +26,7 @@ bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum
     // What one machine's runner denies a channel, another's may allow; and news has to get out.
     bool is_passed_on = status == LEDGER_DENIED && definition->retry_on == DEFINITION_RETRY_ON_OTHER &&
                         strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
-    return (status == LEDGER_FAILED || status == LEDGER_TIMEOUT || is_passed_on) &&
+    return (ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE) || is_passed_on) &&
            attempt < 1 + definition->retry_times;
 }
 

@@ -11,8 +11,7 @@ static bool is_open(const struct definition *definition, const struct known_due 
 
 static bool has_failed(const struct known_due *part)
 {
-    return part->status == LEDGER_FAILED || part->status == LEDGER_TIMEOUT || part->status == LEDGER_LOST ||
-           part->status == LEDGER_DENIED;
+    return ledger_status_is(part->status, LEDGER_IS_FAILURE) || part->status == LEDGER_DENIED;
 }
 
 static int64_t last_claimed_ms(const struct known_due *part)

@@ -1,18 +1,12 @@
 #include "node/core/ledger/streak.h"
 
-#include "node/core/calendar/instant.h"
-#include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/zone.h"
 #include "node/core/ledger/retry.h"
 #include "proto/definition.h"
+#include "proto/reason.h"
 #include "proto/sorted.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-// It stands in signed records, and is read back from them.
-static const char BEGINNING[] = "paused itself after the run of ";
 
 void streak_free(struct streak *streak)
 {
@@ -44,26 +38,17 @@ void streak_result(struct streak *streak, const struct ledger_result *result)
     int64_t at_ms = ledger_result_started_ms(result, MAX_OF(result->count, 1u) - 1);
     if (result->status == LEDGER_OK)
         streak->cleared_ms = MAX_OF(streak->cleared_ms, at_ms);
-    else if (result->status == LEDGER_FAILED || result->status == LEDGER_TIMEOUT)
+    else if (ledger_status_is(result->status, LEDGER_IS_COMMAND_FAILURE))
         add_failure(streak, &key, at_ms ? at_ms : result->ended_ms);
-}
-
-bool streak_is_told(const char *text)
-{
-    return strncmp(text, BEGINNING, strlen(BEGINNING)) == 0;
 }
 
 void streak_verdict(struct streak *streak, const struct ledger_verdict *verdict)
 {
-    char text[INSTANT_TEXT_SIZE];
-    struct instant instant;
-    struct trigger_error error;
-    if (verdict->status != LEDGER_SKIPPED || !streak_is_told(verdict->reason))
+    if (verdict->status != LEDGER_SKIPPED || reason_code(verdict->reason) != REASON_SELF_PAUSED)
         return;
-    const char *time = verdict->reason + strlen(BEGINNING);
-    snprintf(text, sizeof text, "%.*s", (int)strcspn(time, ","), time);
-    if (instant_parse(text, zone_utc(), &instant, &error))
-        streak->said_ms = MAX_OF(streak->said_ms, instant.ms);
+    int64_t run_ms = reason_number(verdict->reason, "run");
+    if (run_ms <= LIMIT_WALL_MS_MAX)
+        streak->said_ms = MAX_OF(streak->said_ms, run_ms);
 }
 
 void streak_correct(struct streak *streak, int64_t until_ms)
@@ -99,13 +84,4 @@ int64_t streak_paused_ms(const struct streak *streak, const struct definition *d
             return failure->at_ms;
     }
     return 0;
-}
-
-void streak_tell(const struct definition *definition, int64_t paused_ms, char out[STREAK_TEXT_ROOM])
-{
-    char time[INSTANT_TEXT_SIZE], job[NAME_JOB_ROOM];
-    instant_print(paused_ms, time);
-    name_join_job(definition->namespace_name, definition->name, job);
-    snprintf(out, STREAK_TEXT_ROOM, "%s%s, failure %u in a row; `katydid resume %s`", BEGINNING, time,
-             (unsigned)definition->pause_after, name_short_job(job));
 }

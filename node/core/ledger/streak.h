@@ -17,7 +17,6 @@ struct definition;
 enum {
     STREAK_COUNT_MAX =
         128, // failures that are remembered, and due times that are read or handed over for them
-    STREAK_TEXT_ROOM = 256,
 };
 
 struct streak_failure {
@@ -46,8 +45,5 @@ void streak_correct(struct streak *streak, int64_t until_ms);
 // on.
 int64_t streak_paused_ms(const struct streak *streak, const struct definition *definition,
                          const struct known *known);
-// The reason of its verdicts, which people read and streak_verdict does.
-void streak_tell(const struct definition *definition, int64_t paused_ms, char out[STREAK_TEXT_ROOM]);
-bool streak_is_told(const char *text); // it is such a reason
 
 #endif

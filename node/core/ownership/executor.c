@@ -15,6 +15,7 @@
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
 #include "proto/definition.h"
+#include "proto/reason.h"
 #include "proto/sorted.h"
 
 static void answer(struct takeovers *takeovers, const struct message_tell *tell, enum message_tell_word word)
@@ -77,13 +78,13 @@ static const char *find_obstacle(struct takeovers *takeovers, const struct job *
     const struct known_key key = known_key_of(&claim->occurrence, claim->occurrence.due_ms);
     bool is_behind = !table_find_record(&takeovers->self->table, &(struct record_id){claim->definition});
     if (!schedule_can_run(takeovers->schedule, job))
-        return "the node that it was handed over to cannot run it";
+        return REASON_CONST(EXECUTOR_UNABLE);
     if (key.due_ms > clock_horizon_ms(takeovers->self))
-        return "by the clock of the node that it was handed over to it is not due";
+        return REASON_CONST(EXECUTOR_NOT_DUE);
     if (key.schedule_version > job->spec.schedule_version || (is_behind && !tell->is_overdue))
-        return "the node that it was handed over to does not have its definition";
+        return REASON_CONST(EXECUTOR_LACKS_DEFINITION);
     if (!has_cause(takeovers, job, &key))
-        return "the node that it was handed over to does not know what made it due";
+        return REASON_CONST(EXECUTOR_LACKS_CAUSE);
     return NULL;
 }
 
@@ -176,9 +177,9 @@ static void told(struct takeovers *takeovers, struct job *job, const struct mess
     } else if (has_to_wait(takeovers, job, claim)) {
         return;
     } else if (is_cancel) {
-        give_back(
-            takeovers, job, claim,
-            &(struct ledger_result){.status = LEDGER_CANCELLED, .reason = "cancelled before it started"});
+        give_back(takeovers, job, claim,
+                  &(struct ledger_result){.status = LEDGER_CANCELLED,
+                                          .reason = REASON_CONST(CANCELLED_BEFORE_START)});
     } else if (!obstacle) {
         accept(takeovers, job, tell);
     } else if (tell->is_overdue) {

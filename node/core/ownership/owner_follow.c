@@ -15,6 +15,7 @@
 #include "node/core/trigger/triggers.h"
 #include "proto/ids.h"
 #include "proto/member.h"
+#include "proto/reason.h"
 
 #include <string.h>
 
@@ -38,18 +39,14 @@ static void own_each(struct takeovers *takeovers, struct job *job)
     triggers_take_up(takeovers->schedule, job);
 }
 
-static const char nobody[] = "no eligible node";
-
 static void explain_nobody(const struct takeovers *takeovers, struct job *job, const struct owner_rank *rank)
 {
-    char text[256];
-    bool is_said = job->problem && strncmp(job->problem, nobody, strlen(nobody)) == 0;
-    if (rank->nobody_eligible && (!job->problem || is_said)) {
-        owner_explain(takeovers->jobs, job, text, sizeof text);
-        jobs_set_problem(job, "%s%s", nobody, text);
-    } else if (!rank->nobody_eligible && is_said) {
+    bool is_said = reason_code(job->problem) == REASON_NO_ELIGIBLE_NODE;
+    if (rank->nobody_eligible && (!job->problem || is_said))
+        jobs_set_problem(
+            job, reason_make(REASON_NO_ELIGIBLE_NODE, owner_explain(takeovers->jobs, job).packed).packed);
+    else if (!rank->nobody_eligible && is_said)
         jobs_clear_problem(job);
-    }
 }
 
 // This node has just come, and somebody who is here has owned the job meanwhile: it waits, so that a node

@@ -1,6 +1,5 @@
 #include "node/core/schedule/admission.h"
 
-#include "node/core/calendar/duration.h"
 #include "node/core/group/permits.h"
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/occurrence.h"
@@ -10,8 +9,7 @@
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/self.h"
 #include "proto/definition.h"
-
-#include <stdio.h>
+#include "proto/reason.h"
 
 // The job of an adopted run may have been deleted.
 static struct queue_entry *add(struct schedule *schedule, const struct job *job, int64_t due_ms)
@@ -82,70 +80,60 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
            (int64_t)queue_entry_spent_ms(pending->entry, QUEUE_WAITING, schedule->self->now_ms);
 }
 
+static struct reason explain_wait_limit(const struct schedule *schedule, const struct job *job,
+                                        const struct jobs_pending *pending)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    uint64_t limit_ms =
+        definition->wait_limit_ms ? definition->wait_limit_ms : (uint64_t)DEFINITION_WAIT_LIMIT_MS_MAX;
+    if (schedule->self->wall_ms > ordered_until_ms(schedule, pending))
+        return reason_make(REASON_REQUEST_EXPIRED_IN_QUEUE);
+    if (pending->entry && pending->entry->is_shut_out)
+        return reason_make(REASON_WAIT_LIMIT_GROUP, limit_ms, permits_group_name(permits_of(pending->entry)));
+    if (pending->entry)
+        return reason_make(REASON_WAIT_LIMIT_QUEUE, limit_ms);
+    bool is_held = definition->when.count && !job->run_count;
+    return reason_make(is_held ? REASON_WAIT_LIMIT_CONDITIONS : REASON_WAIT_LIMIT_PREVIOUS_RUN, limit_ms);
+}
+
 void admission_give_up(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    uint64_t limit_ms = jobs_definition(schedule->jobs, job)->wait_limit_ms;
-    char limit[DURATION_TEXT_SIZE], reason[DURATION_TEXT_SIZE + NAME_JOB_ROOM + 64];
-    bool is_held = jobs_definition(schedule->jobs, job)->when.count && !job->run_count;
-    const char *before = is_held ? "its conditions" : "the run before it";
-    duration_print(limit_ms ? limit_ms : (uint64_t)DEFINITION_WAIT_LIMIT_MS_MAX, limit);
-    snprintf(reason, sizeof reason, "wait limit: waited %s for %s", limit,
-             pending->entry ? "its turn" : before);
-    if (pending->entry && pending->entry->is_shut_out)
-        snprintf(reason, sizeof reason, "wait limit: waited %s for group %s", limit,
-                 permits_group_name(permits_of(pending->entry)));
-    if (schedule->self->wall_ms > ordered_until_ms(schedule, pending))
-        snprintf(reason, sizeof reason, "its turn did not come within the time of the order");
-    schedule_close(schedule, job, &pending->key, LEDGER_MISSED, reason);
+    schedule_close(schedule, job, &pending->key, LEDGER_MISSED,
+                   explain_wait_limit(schedule, job, pending).packed);
 }
 
-static void print_seconds(uint64_t span_ms, char out[DURATION_TEXT_SIZE])
+static uint64_t round_to_seconds(uint64_t span_ms)
 {
-    duration_print((span_ms + 500) / 1000 * 1000, out);
+    return (span_ms + 500) / 1000 * 1000;
 }
 
-static size_t tell_group(const struct permit *permit, char out[ADMISSION_TEXT_ROOM])
+static struct reason explain_queue_wait(const struct run *run, uint64_t waited_ms)
 {
-    char span[DURATION_TEXT_SIZE];
-    const char *behind = permit->behind ? name_short_job(permit->behind) : "";
-    print_seconds(permit->waited_ms, span);
-    return (size_t)snprintf(out, ADMISSION_TEXT_ROOM, "waited %s for group %s%s%s", span,
-                            permits_group_name(permit), behind[0] ? ", behind " : "", behind);
-}
-
-// Behind the `size` characters that are there. Returns how many there are then.
-static size_t tell_turn(const struct run *run, uint64_t waited_ms, char out[ADMISSION_TEXT_ROOM], size_t size)
-{
-    char span[DURATION_TEXT_SIZE];
-    const char *lead = size ? "; then" : "waited";
-    size_t room = ADMISSION_TEXT_ROOM - size;
-    print_seconds(waited_ms, span);
-    int added = run->behind.job[0] ? snprintf(out + size, room, "%s %s behind %s, priority %u", lead, span,
-                                              name_short_job(run->behind.job), run->behind.priority)
-                                   : snprintf(out + size, room, "%s %s for its turn", lead, span);
-    return MIN_OF(size + (size_t)added, (size_t)ADMISSION_TEXT_ROOM - 1);
+    return run->behind.job[0]
+               ? reason_make(REASON_WAITED_BEHIND, waited_ms, run->behind.job, run->behind.priority)
+               : reason_make(REASON_WAITED_IN_QUEUE, waited_ms);
 }
 
 // Runs of short periods are kept as ranges only while nothing is told of them, and it is a machine that has
 // too much to do on which they wait.
-void admission_tell(const struct job *job, const struct run *run, char out[ADMISSION_TEXT_ROOM])
+struct reason admission_explain(const struct job *job, const struct run *run)
 {
     uint64_t told_ms = job && coalesce_step_ms(job, &run->key) ? COALESCE_BLOCK_MS : JOBS_QUEUED_MS;
     const struct permit *permit = permits_of(run->entry);
     uint64_t group_ms = permit ? permit->waited_ms : 0;
-    char span[DURATION_TEXT_SIZE];
-    size_t size = 0;
-    out[0] = 0;
+    uint64_t frozen_ms = run->ended.frozen_ms;
+    struct reason reason = {0};
     if (group_ms >= told_ms)
-        size = tell_group(permit, out);
+        reason = reason_make(REASON_WAITED_FOR_GROUP, round_to_seconds(group_ms), permits_group_name(permit),
+                             permit->behind);
     if (run->entry->waited_ms >= group_ms + told_ms)
-        size = tell_turn(run, run->entry->waited_ms - group_ms, out, size);
-    if (run->ended.frozen_ms) {
-        print_seconds(run->ended.frozen_ms, span);
-        if (run->ended.frozen_ms < 1000)
-            duration_print(run->ended.frozen_ms, span);
-        snprintf(out + size, ADMISSION_TEXT_ROOM - size, "%sfrozen for %s", size ? "; " : "", span);
-    }
+        reason_append(&reason,
+                      explain_queue_wait(run, round_to_seconds(run->entry->waited_ms - group_ms)).packed);
+    if (frozen_ms)
+        reason_append(
+            &reason,
+            reason_make(REASON_FROZEN, frozen_ms < 1000 ? frozen_ms : round_to_seconds(frozen_ms)).packed);
+    return reason;
 }
 
 static int64_t wall_of_ms(const struct self *self, uint64_t moment_ms)

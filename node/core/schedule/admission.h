@@ -7,6 +7,7 @@
 #define NODE_CORE_SCHEDULE_ADMISSION_H
 
 #include "proto/frame.h"
+#include "proto/reason.h"
 
 struct job;
 struct jobs_pending;
@@ -15,7 +16,6 @@ struct schedule;
 
 enum {
     ADMISSION_UNKNOWN_MS = 1000, // a length that nobody knows: short, so that it is soon learnt
-    ADMISSION_TEXT_ROOM = 320,
 };
 
 void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending);
@@ -28,8 +28,8 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
 void admission_give_up(struct schedule *schedule, struct job *job,
                        const struct jobs_pending *pending); // then
 
-// Of a run that has ended. "waited 41s behind backup, priority 80; frozen for 3s"; "": nothing to tell.
-void admission_tell(const struct job *job, const struct run *run, char out[ADMISSION_TEXT_ROOM]);
+// Returns how long a finished run waited and was frozen; the empty reason if that is not worth reporting.
+struct reason admission_explain(const struct job *job, const struct run *run);
 struct ledger_usage admission_usage(const struct schedule *schedule, const struct run *run);
 
 #endif

@@ -7,6 +7,7 @@
 #include "node/core/self/self.h"
 #include "proto/frame.h"
 #include "proto/limits.h"
+#include "proto/reason.h"
 
 #include <string.h>
 
@@ -86,9 +87,8 @@ enum verdict_on_start concurrency_ask(struct schedule *schedule, struct job *job
     case DEFINITION_BUSY_DEFAULT:
     case DEFINITION_BUSY_SKIP:
         schedule_skip(schedule, job, pending,
-                      job->pending.queued_count && !job->run_count
-                          ? "busy: the run before it had not had its turn"
-                          : "busy: the run before it had not ended");
+                      job->pending.queued_count && !job->run_count ? REASON_CONST(BUSY_QUEUED)
+                                                                   : REASON_CONST(BUSY_RUNNING));
         return START_NEVER;
     }
     pending->cause = FRAME_QUEUED;

@@ -1,7 +1,6 @@
 #include "node/core/schedule/condition.h"
 
 #include "node/core/calendar/due.h"
-#include "node/core/calendar/duration.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time.h"
 #include "node/core/job/story.h"
@@ -10,6 +9,7 @@
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/self.h"
 #include "proto/definition.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 
@@ -43,19 +43,22 @@ static size_t count_held(const struct job *job)
     return count;
 }
 
-static void print_seconds(int64_t span_ms, char out[DURATION_TEXT_SIZE])
+static uint64_t round_to_seconds(int64_t span_ms)
 {
-    duration_print((uint64_t)MAX_OF(span_ms + 500, 0) / 1000 * 1000, out);
+    return (uint64_t)MAX_OF(span_ms + 500, 0) / 1000 * 1000;
 }
 
 static void skip(struct schedule *schedule, struct job *job, const struct run *run, const char *reading,
                  const char *note)
 {
-    char reason[FRAME_REASON_ROOM + 128], waited[DURATION_TEXT_SIZE] = "";
+    struct reason reason = {0};
+    reason_append(&reason, reading);
     if (run->was_held)
-        print_seconds(schedule->self->wall_ms - run->ready_ms, waited);
-    snprintf(reason, sizeof reason, "%s%s%s%s", reading, waited[0] ? "; waited " : "", waited, note);
-    schedule_close(schedule, job, &run->key, LEDGER_SKIPPED, reason);
+        reason_append(
+            &reason,
+            reason_make(REASON_WAITED, round_to_seconds(schedule->self->wall_ms - run->ready_ms)).packed);
+    reason_append(&reason, note);
+    schedule_close(schedule, job, &run->key, LEDGER_SKIPPED, reason.packed);
 }
 
 static void look_again(const struct schedule *schedule, struct job *job, const struct run *run,
@@ -81,13 +84,13 @@ void condition_hold(struct schedule *schedule, struct job *job, const struct run
     int64_t limit_ms = run->ready_ms + (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
     int64_t until_ms = MIN_OF(limit_ms, replaced_ms(schedule, job, run) - CONDITION_LOOK_MS_MIN);
     if (wall_ms >= until_ms) {
-        skip(schedule, job, run, reading, wall_ms < limit_ms ? "; the next due time takes its place" : "");
+        skip(schedule, job, run, reading, wall_ms < limit_ms ? REASON_CONST(SUPERSEDED) : "");
     } else if (count_held(job) >= SCHEDULE_QUEUE_MAX) {
-        skip(schedule, job, run, reading, "; too many of its runs wait already");
+        skip(schedule, job, run, reading, REASON_CONST(TOO_MANY_WAITING));
     } else {
         if (!run->was_held)
             story_add(schedule->self, job, &run->key, REASON_LOG_CONDITION_WAIT,
-                      (until_ms - wall_ms + 500) / 1000 * 1000, reading);
+                      round_to_seconds(until_ms - wall_ms), reading);
         look_again(schedule, job, run, until_ms);
     }
 }

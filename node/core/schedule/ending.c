@@ -10,6 +10,7 @@
 #include "proto/arena.h"
 #include "proto/definition.h"
 #include "proto/frame.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -48,11 +49,6 @@ void ending_prepare(struct schedule *schedule, struct run *run)
         take_patterns(schedule, job, run);
 }
 
-bool ending_is_of_limit(const char *reason)
-{
-    return strstr(reason, "its total limit") != NULL;
-}
-
 void ending_tick(struct schedule *schedule, struct run *run)
 {
     if (run->state != RUN_RUNNING || !run->limit_ms || run->is_overdue ||
@@ -65,18 +61,18 @@ void ending_tick(struct schedule *schedule, struct run *run)
 static void judge_as(struct run *run, enum ledger_status status, const char *reason)
 {
     run->ended.status = status;
-    snprintf(run->ended.reason, sizeof run->ended.reason, "%s", reason);
+    reason_copy(run->ended.reason, sizeof run->ended.reason, reason);
 }
 
 static void judge_output(struct run *run)
 {
     bool is_ok = run->ended.status == LEDGER_OK;
     if (log_has_seen(&run->log, LOG_FAILURE))
-        judge_as(run, LEDGER_FAILED, "its failure pattern is in its output");
+        judge_as(run, LEDGER_FAILED, REASON_CONST(FAILURE_PATTERN_FOUND));
     else if (log_has_seen(&run->log, LOG_SUCCESS) && !is_ok)
-        judge_as(run, LEDGER_OK, "its success pattern is in its output");
+        judge_as(run, LEDGER_OK, REASON_CONST(SUCCESS_PATTERN_FOUND));
     else if (run->log.patterns[LOG_SUCCESS] && !log_has_seen(&run->log, LOG_SUCCESS) && is_ok)
-        judge_as(run, LEDGER_FAILED, "its success pattern is not in its output");
+        judge_as(run, LEDGER_FAILED, REASON_CONST(SUCCESS_PATTERN_MISSING));
 }
 
 void ending_judge(struct run *run)
@@ -86,7 +82,7 @@ void ending_judge(struct run *run)
         run->is_cancelled)
         return;
     if (run->limit_ms && ended->ended_ms >= run->limit_ms)
-        judge_as(run, LEDGER_TIMEOUT, "it still ran when its total limit had passed");
+        judge_as(run, LEDGER_TIMEOUT, REASON_CONST(TOTAL_LIMIT));
     else if (ended->status >= LEDGER_FAILED && !ended->signal && ended->exit_code >= 0)
         judge_output(run);
 }

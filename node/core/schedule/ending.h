@@ -20,7 +20,5 @@ void ending_prepare(struct schedule *schedule, struct run *run);
 void ending_tick(struct schedule *schedule, struct run *run);
 // It has ended and all its output is heard: corrects status and reason in run->ended.
 void ending_judge(struct run *run);
-// Does this reason of a result or a verdict speak of the total limit?
-bool ending_is_of_limit(const char *reason);
 
 #endif

@@ -13,6 +13,7 @@
 #include "node/core/self/self.h"
 #include "node/core/transport/links.h"
 #include "proto/definition.h"
+#include "proto/reason.h"
 #include "proto/sorted.h"
 
 #include <stdlib.h>
@@ -129,12 +130,13 @@ static bool choose(struct schedule *schedule, const struct job *job, struct plac
 // A verdict teaches nothing of a due time that nobody claimed, and the whole would wait for it.
 static void close_unplaced(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    char reason[160];
+
     const struct ledger_claim claim = schedule_claim_of(schedule, job, &pending->key, pending->attempt);
     if (!known_find(&job->known, &pending->key))
         ledger_writer_claim(schedule->ledger, job, &claim);
-    placement_explain(schedule->jobs, job, &pending->key, reason, sizeof reason);
-    schedule_close(schedule, job, &pending->key, pending->attempt > 1 ? LEDGER_LOST : LEDGER_MISSED, reason);
+    const struct reason reason = placement_explain(schedule->jobs, job, &pending->key);
+    schedule_close(schedule, job, &pending->key, pending->attempt > 1 ? LEDGER_LOST : LEDGER_MISSED,
+                   reason.packed);
 }
 
 bool handover_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)

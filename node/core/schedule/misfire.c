@@ -11,6 +11,7 @@
 #include "proto/definition.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 
 #define MINUTE_MS (60 * 1000LL)
 #define HOUR_MS   (60 * MINUTE_MS)
@@ -52,7 +53,7 @@ int64_t misfire_latest_ms(const struct schedule *schedule, const struct job *job
 
 bool misfire_blackout(struct schedule *schedule, struct job *job, struct trigger_state *slot)
 {
-    const struct ledger_verdict shape = {.status = LEDGER_SKIPPED, .reason = "blackout"};
+    const struct ledger_verdict shape = {.status = LEDGER_SKIPPED, .reason = REASON_CONST(BLACKOUT)};
     int64_t first_ms, end_ms;
     if (!due_next(slot->compiled, slot->cursor.decided_ms, &first_ms))
         return false;
@@ -69,9 +70,8 @@ uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger
     bool has_deadline = definition && slot->trigger < definition->trigger_count &&
                         definition->triggers[slot->trigger].expires_ms;
     const struct ledger_verdict shape = {.status = LEDGER_MISSED,
-                                         .reason = has_deadline
-                                                       ? "no node was there to start it before its deadline"
-                                                       : "no node was there to start it"};
+                                         .reason = has_deadline ? REASON_CONST(NO_NODE_BEFORE_DEADLINE)
+                                                                : REASON_CONST(NO_NODE)};
     uint64_t missed = 0;
     int64_t first_ms, start_ms;
     while (due_next(slot->compiled, slot->cursor.decided_ms, &first_ms) && first_ms <= until_ms) {

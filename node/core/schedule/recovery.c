@@ -23,6 +23,7 @@
 #include "proto/frame.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -177,26 +178,25 @@ static enum ledger_status verdict_of(const struct schedule *schedule, const stru
 static void close_due(struct schedule *schedule, struct job *job, const struct plan *plan,
                       enum ledger_status status)
 {
-    char reason[160];
+    struct reason reason = {0};
     assert(plan->open || plan->attempt > 1);
     if (status == LEDGER_CANCELLED)
-        snprintf(reason, sizeof reason, "cancelled before attempt %u started", plan->attempt);
+        reason = reason_make(REASON_RETRY_CANCELLED, plan->attempt);
     else if (plan->ends_machines)
-        snprintf(reason, sizeof reason, "%.40s and %.40s went down while it ran: not repeated elsewhere",
-                 fleet_node_name(schedule->fleet, &plan->ended.ids[0]),
-                 fleet_node_name(schedule->fleet, &plan->ended.ids[1]));
+        reason = reason_make(REASON_RETRY_QUARANTINED, fleet_node_name(schedule->fleet, &plan->ended.ids[0]),
+                             fleet_node_name(schedule->fleet, &plan->ended.ids[1]));
     else if (status == LEDGER_MISSED && plan->is_beyond_limit)
-        snprintf(reason, sizeof reason, "attempt %u would begin after its total limit", plan->attempt);
+        reason = reason_make(REASON_RETRY_AFTER_TOTAL_LIMIT, plan->attempt);
     else if (status == LEDGER_MISSED && start_time_is_over(schedule->jobs, job, &plan->key))
-        snprintf(reason, sizeof reason, "%s", start_time_why_over(schedule->jobs, job, &plan->key));
+        reason_append(&reason, start_time_why_over(schedule->jobs, job, &plan->key));
     else if (!plan->open && plan->key.schedule_version != job->spec.schedule_version)
-        snprintf(reason, sizeof reason, "the schedule was changed before attempt %u", plan->attempt);
+        reason = reason_make(REASON_RETRY_SCHEDULE_CHANGED, plan->attempt);
     else if (plan->attempt > 1 && plan->fate != FATE_LOST)
-        snprintf(reason, sizeof reason, "no node was there to start attempt %u in time", plan->attempt);
+        reason = reason_make(REASON_RETRY_NO_NODE, plan->attempt);
     else
-        snprintf(reason, sizeof reason, "%.63s %s", fleet_node_name(schedule->fleet, &plan->open->executor),
-                 plan->fate == FATE_LOST ? "died after claiming" : "had claimed it and gave it up");
-    schedule_close(schedule, job, &plan->key, status, reason);
+        reason = reason_make(plan->fate == FATE_LOST ? REASON_EXECUTOR_DIED : REASON_CLAIM_ABANDONED,
+                             fleet_node_name(schedule->fleet, &plan->open->executor));
+    schedule_close(schedule, job, &plan->key, status, reason.packed);
 }
 
 // An attempt that never ran keeps its number, whoever carries it out: only what may have run counts.

@@ -26,6 +26,7 @@
 #include "proto/frame.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 
@@ -47,21 +48,18 @@ bool run_events_show_ends(struct schedule *schedule, const struct hash *cause)
     return false;
 }
 
-enum { END_TEXT_ROOM = FRAME_REASON_ROOM + CAUSE_TEXT_ROOM + ADMISSION_TEXT_ROOM + 2 * sizeof "; " };
-
-// What people read about the end; of what was not due by the calendar also what it was for.
-static void tell_end(const struct schedule *schedule, const struct job *job, const struct run *run,
-                     char out[END_TEXT_ROOM])
+// Returns the runner's reason, followed by what triggered the run and what it waited for.
+static struct reason explain_result(const struct schedule *schedule, const struct job *job,
+                                    const struct run *run)
 {
-    char cause[CAUSE_TEXT_ROOM] = "", wait[ADMISSION_TEXT_ROOM];
-    const char *reason = run->ended.reason;
-    if (job && known_has_happened(&run->key))
-        cause_tell(schedule->causes, job, &run->key, cause);
+    struct reason reason = {0};
+    reason_append(&reason, run->ended.reason);
     if (known_is_backfill(&run->key))
-        snprintf(cause, sizeof cause, "backfill");
-    admission_tell(job, run, wait);
-    snprintf(out, END_TEXT_ROOM, "%s%s%s%s%s", reason, reason[0] && cause[0] ? "; " : "", cause,
-             (reason[0] || cause[0]) && wait[0] ? "; " : "", wait);
+        reason_append(&reason, REASON_CONST(BACKFILL));
+    else if (job && known_has_happened(&run->key))
+        reason_append(&reason, cause_explain(schedule->causes, job, &run->key).packed);
+    reason_append(&reason, admission_explain(job, run).packed);
+    return reason;
 }
 
 // NULL: the job is gone, or has another life by now.
@@ -113,13 +111,12 @@ static void finish(struct schedule *schedule, struct run *run)
     struct job *job = job_of(schedule, run);
     if (finish_false(schedule, run, job))
         return;
-    char reason[END_TEXT_ROOM];
-    tell_end(schedule, job, run, reason);
+    const struct reason reason = explain_result(schedule, job, run);
     struct ledger_result result = {.occurrence = known_occurrence(run->job, run->life, &key),
                                    .run = run->id,
                                    .attempt = run->attempt,
                                    .status = status,
-                                   .reason = reason,
+                                   .reason = reason.packed,
                                    .started_ms = run->started_ms,
                                    .ended_ms = ended->ended_ms ? ended->ended_ms : schedule->self->wall_ms,
                                    .exit_code = ended->kind == FRAME_DENIED ? -1 : ended->exit_code,
@@ -168,11 +165,10 @@ static void withdraw(struct schedule *schedule, struct run *run)
     if (is_over && start_time_is_over(schedule->jobs, job, &run->key))
         schedule_close_expired(schedule, job, &run->key);
     else if (is_over && is_too_late(schedule, job, run))
-        schedule_close(schedule, job, &run->key, LEDGER_MISSED,
-                       "the machine stood still until it was too late");
+        schedule_close(schedule, job, &run->key, LEDGER_MISSED, REASON_CONST(MACHINE_SUSPENDED));
     else if (is_over)
         schedule_close(schedule, job, &run->key, job->stall ? job->stall->status : LEDGER_SKIPPED,
-                       job->stall ? job->stall->reason : "the schedule was changed after it was claimed");
+                       job->stall ? job->stall->reason : REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
     let_go(schedule, run, job);
 }
 
@@ -258,7 +254,7 @@ static void started(struct schedule *schedule, struct run *run, const struct fra
                  &(struct ledger_result){.occurrence = known_occurrence(run->job, run->life, &run->key),
                                          .run = run->id,
                                          .attempt = run->attempt,
-                                         .reason = "running",
+                                         .reason = REASON_CONST(RUNNING),
                                          .started_ms = run->started_ms,
                                          .exit_code = -1});
     if (run->is_frozen) // the runner may not have known the run when it was told
@@ -352,11 +348,11 @@ static void start_again(struct schedule *schedule, struct run *run, const struct
     bool is_order = run->key.trigger == OCCURRENCE_ORDER;
     const char *reason = NULL;
     if (!job || !job->row || job->life != run->life)
-        reason = "the job was deleted before the runner knew of it";
+        reason = REASON_CONST(DELETED_BEFORE_START);
     else if (!is_order && job->spec.schedule_version != run->key.schedule_version)
-        reason = "the schedule was changed before the runner knew of it";
+        reason = REASON_CONST(SCHEDULE_CHANGED_BEFORE_START);
     else if (run->is_cancelled)
-        reason = "cancelled before it started";
+        reason = REASON_CONST(CANCELLED_BEFORE_START);
     else if (job->stall)
         reason = job->stall->reason;
     else if (is_too_late(schedule, job, run)) {
@@ -370,7 +366,7 @@ static void start_again(struct schedule *schedule, struct run *run, const struct
         return;
     }
     struct frame end = {.kind = FRAME_ENDED, .status = LEDGER_SKIPPED, .exit_code = -1};
-    snprintf(end.reason, sizeof end.reason, "%.150s", reason);
+    reason_copy(end.reason, sizeof end.reason, reason);
     note_end(schedule, run, &end);
 }
 
@@ -381,7 +377,7 @@ static void tell_given_up(struct schedule *schedule, const struct run *run, stru
                                          .run = run->id,
                                          .attempt = run->attempt,
                                          .status = LEDGER_LOST,
-                                         .reason = "the job moved before it was started",
+                                         .reason = REASON_CONST(OWNER_CHANGED),
                                          .ended_ms = schedule->self->wall_ms,
                                          .exit_code = -1,
                                          .count = 1,

@@ -22,6 +22,7 @@
 #include "node/core/schedule/whole.h"
 #include "node/core/self/self.h"
 #include "proto/heap.h"
+#include "proto/reason.h"
 #include "proto/sorted.h"
 
 #include <stdio.h>
@@ -100,7 +101,7 @@ static void skip_interval(struct schedule *schedule, struct job *job, struct tri
     struct known_key key = schedule_key(schedule, job, slot, due_ms);
     int64_t more = (over_ms - 1 - due_ms) / slot->end_period_ms;
     const struct ledger_verdict shape = {
-        .status = LEDGER_SKIPPED, .reason = "blackout", .count = (uint64_t)more + 1};
+        .status = LEDGER_SKIPPED, .reason = REASON_CONST(BLACKOUT), .count = (uint64_t)more + 1};
     cursor_advance(&slot->cursor, due_ms + more * slot->end_period_ms);
     schedule_verdict(schedule, job, &key, slot->cursor.decided_ms, &shape);
 }
@@ -166,9 +167,9 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job,
 
 static void close_late(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    const struct ledger_verdict shape = {
-        .status = job->stall ? job->stall->status : LEDGER_MISSED,
-        .reason = job->stall ? job->stall->reason : "the job could not run until it was too late"};
+    const struct ledger_verdict shape = {.status = job->stall ? job->stall->status : LEDGER_MISSED,
+                                         .reason = job->stall ? job->stall->reason
+                                                              : REASON_CONST(SUSPENDED_TOO_LONG)};
     schedule_close_due(schedule, job, &pending->key, pending->step_ms, &shape);
 }
 
@@ -198,7 +199,7 @@ void schedule_expire(struct schedule *schedule, struct job *job)
 static bool ends_machines(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     struct retry_machines ended = recovery_machines(schedule);
-    char text[200] = "";
+    struct reason reason = {0};
     int64_t since_ms =
         MAX_OF(schedule->self->wall_ms - RETRY_PAUSE_MS, stamp_wall_ms(job->row->active->stamp));
     if (schedule_is_let_in(job, pending))
@@ -206,14 +207,12 @@ static bool ends_machines(struct schedule *schedule, struct job *job, const stru
     bool is_barred = pending->key.trigger != OCCURRENCE_ORDER && !known_is_backfill(&pending->key) &&
                      retry_has_ended_machines(&job->known, since_ms, &ended);
     if (is_barred) {
-        snprintf(text, sizeof text,
-                 "%.40s and %.40s went down while it ran: it rests for an hour, or until it is run by hand",
-                 fleet_node_name(schedule->fleet, &ended.ids[0]),
-                 fleet_node_name(schedule->fleet, &ended.ids[1]));
-        schedule_skip(schedule, job, pending, text);
+        reason = reason_make(REASON_QUARANTINED, fleet_node_name(schedule->fleet, &ended.ids[0]),
+                             fleet_node_name(schedule->fleet, &ended.ids[1]));
+        schedule_skip(schedule, job, pending, reason.packed);
     }
     if (pending->key.trigger < job->trigger_count && job->triggers[pending->key.trigger].compiled)
-        (void)jobs_set_trouble(&job->triggers[pending->key.trigger], text);
+        (void)jobs_set_trouble(&job->triggers[pending->key.trigger], reason.packed);
     return is_barred;
 }
 
@@ -227,9 +226,9 @@ static bool is_closed(struct schedule *schedule, struct job *job, const struct j
     if (due && due->status == LEDGER_OK) // somebody else's run of it, while it waited
         return true;
     if (key->trigger != OCCURRENCE_ORDER && key->schedule_version != job->spec.schedule_version)
-        schedule_skip(schedule, job, pending, "the schedule was changed after it was claimed");
+        schedule_skip(schedule, job, pending, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
     else if (known_has_happened(key) && !cause_describe(schedule->causes, job, key, &start))
-        schedule_close(schedule, job, key, LEDGER_MISSED, "what made it due has expired");
+        schedule_close(schedule, job, key, LEDGER_MISSED, REASON_CONST(CAUSE_EXPIRED));
     else if (job->stall && job->stall->status == LEDGER_SKIPPED)
         schedule_skip(schedule, job, pending, job->stall->reason);
     else if (barred)
@@ -243,7 +242,7 @@ static bool is_closed(struct schedule *schedule, struct job *job, const struct j
     else if (schedule->self->wall_ms > admission_limit_ms(schedule, job, pending))
         admission_give_up(schedule, job, pending);
     else if (concurrency_is_replaced(schedule, job, pending))
-        schedule_skip(schedule, job, pending, "replaced by a later one while it waited for its turn");
+        schedule_skip(schedule, job, pending, REASON_CONST(REPLACED));
     else
         return false;
     return true;
@@ -357,15 +356,14 @@ void schedule_order(struct schedule *schedule, struct job *job, const struct has
 bool schedule_occur(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause)
 {
     const struct known_key key = cause_key(schedule->causes, job, trigger, cause);
-    char text[CAUSE_TEXT_ROOM];
     if (!schedule_is_possible(schedule, job) || known_find(&job->known, &key))
         return false;
     const struct jobs_pending pending = {.key = key,
                                          .attempt = 1,
                                          .start_ms = schedule->self->wall_ms,
                                          .cause = (uint8_t)cause_kind(schedule->causes, job, trigger)};
-    cause_tell(schedule->causes, job, &key, text);
-    story_add(schedule->self, job, &key, REASON_LOG_TRIGGERED, text);
+    story_add(schedule->self, job, &key, REASON_LOG_TRIGGERED,
+              cause_explain(schedule->causes, job, &key).packed);
     schedule_attempt(schedule, job, &pending);
     schedule_job(schedule, job);
     return true;
@@ -391,7 +389,7 @@ void schedule_cancel(struct schedule *schedule, struct job *job, const struct ru
             job->pending.items[kept++] = pending;
             continue;
         }
-        schedule_close(schedule, job, &pending.key, LEDGER_CANCELLED, "cancelled before it started");
+        schedule_close(schedule, job, &pending.key, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
         jobs_leave_queue(schedule->jobs, job, &pending);
     }
     job->pending.count = kept;

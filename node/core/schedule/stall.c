@@ -21,6 +21,7 @@
 #include "proto/change.h"
 #include "proto/ids.h"
 #include "proto/ledger.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,7 +32,7 @@ enum { NOTE_SIZE_MAX = 100 }; // of the note of a pause, in the reason it gives
 struct standing { // why a job stands still
     enum ledger_status status;
     int64_t from_ms; // wall; 0: not known, or since ever
-    char reason[sizeof((struct jobs_stall *)0)->reason];
+    struct reason reason;
 };
 
 // The pause that has been open for longest, and how many are.
@@ -49,45 +50,33 @@ static const struct table_record *first_pause(const struct table_job *row, int64
     return first;
 }
 
-// As much of a note as fits, cut between characters.
-static void add_note(const struct table_record *record, struct phrase *phrase)
+// Copies as much of the note as fits, cut between characters.
+static void copy_note(const struct table_record *record, char out[NOTE_SIZE_MAX + sizeof "..."])
 {
     struct arena arena = {0};
     struct pause pause;
     table_record_pause(record, &arena, &pause);
-    size_t size = pause.note ? MIN_OF(strlen(pause.note), (size_t)NOTE_SIZE_MAX) : 0;
-    bool is_cut = size && pause.note[size];
-    while (is_cut && size && ((uint8_t)pause.note[size] & 0xc0) == 0x80)
-        size--;
-    if (size)
-        phrase_add(phrase, ": %.*s%s", (int)size, pause.note, is_cut ? "..." : "");
+    reason_copy(out, NOTE_SIZE_MAX + 1, pause.note);
+    if (pause.note && pause.note[strlen(out)])
+        strcat(out, "...");
     arena_deinit(&arena);
 }
 
-// "paused by ann until 2027-03-28T01:30:00.000Z: the disk is being replaced"
-static void explain_pause(const struct schedule *schedule, const struct job *job, struct standing *ret)
+static struct standing explain_pause(const struct schedule *schedule, const struct job *job)
 {
-    struct phrase phrase;
-    char until[INSTANT_TEXT_SIZE];
+    char note[NOTE_SIZE_MAX + sizeof "..."];
     size_t count;
     const struct table_record *pause =
         first_pause(jobs_row(schedule->jobs, job->name), schedule->self->wall_ms, &count);
-    phrase_init(&phrase, ret->reason, sizeof ret->reason);
-    phrase_add(&phrase, "paused");
     if (!pause)
-        return;
+        return (struct standing){LEDGER_SKIPPED, 0, reason_make(REASON_PAUSED, "", 0, "", 0)};
     struct node_id signer = table_record_signer(pause);
-    const struct authority_log_operator *person =
+    const struct authority_log_operator *user =
         authority_log_find_operator(&schedule->self->authority, &signer);
-    ret->from_ms = stamp_wall_ms(pause->stamp);
-    if (person && person->name)
-        phrase_add(&phrase, " by %.63s", person->name);
-    instant_print(pause->until_ms, until);
-    if (pause->until_ms)
-        phrase_add(&phrase, " until %s", until);
-    add_note(pause, &phrase);
-    if (count > 1)
-        phrase_add(&phrase, " (the first of %zu pauses)", count);
+    copy_note(pause, note);
+    return (struct standing){
+        LEDGER_SKIPPED, stamp_wall_ms(pause->stamp),
+        reason_make(REASON_PAUSED, user ? user->name : "", pause->until_ms, note, count > 1 ? count : 0)};
 }
 
 static void judge(const struct schedule *schedule, const struct job *job, struct standing *ret)
@@ -95,29 +84,27 @@ static void judge(const struct schedule *schedule, const struct job *job, struct
     *ret = (struct standing){0};
     int64_t failed_ms = self_pause_ms(schedule, job);
     if (job->spec.is_paused) {
-        ret->status = LEDGER_SKIPPED;
-        explain_pause(schedule, job, ret);
+        *ret = explain_pause(schedule, job);
     } else if (job->spec.is_denied) {
         ret->status = LEDGER_DENIED;
-        snprintf(ret->reason, sizeof ret->reason, "%s", job->problem + strlen(JOBS_DENIED));
+        reason_append(&ret->reason, reason_string(job->problem, "cause").text);
     } else if (failed_ms) {
         ret->status = LEDGER_SKIPPED;
-        streak_tell(jobs_definition(schedule->jobs, job), failed_ms, ret->reason);
+        ret->reason = reason_make(REASON_SELF_PAUSED, failed_ms,
+                                  jobs_definition(schedule->jobs, job)->pause_after, job->name);
     } else if (job->spec.is_per_node && schedule->self->drained) {
         ret->status = LEDGER_SKIPPED;
-        snprintf(ret->reason, sizeof ret->reason, "drained");
+        ret->reason = reason_make(REASON_DRAINED);
     } else if (job->spec.is_per_node && schedule->self->is_ready &&
                !owner_trusts_clock(schedule->jobs, job, &schedule->self->id)) {
         ret->status = LEDGER_BLOCKED;
-        char clock[OWNER_CLOCK_ROOM];
-        owner_tell_clock(schedule->jobs, job, &schedule->self->id, clock);
-        snprintf(ret->reason, sizeof ret->reason, "this node has %s", clock);
+        ret->reason = owner_explain_clock(schedule->jobs, job, &schedule->self->id, "this node");
     } else if (job->spec.is_per_node && jobs_zone_problem(schedule->jobs, job)) {
         ret->status = LEDGER_BLOCKED;
-        snprintf(ret->reason, sizeof ret->reason, "%s", jobs_zone_problem(schedule->jobs, job));
-    } else if (job->problem && strncmp(job->problem, JOBS_WAITING, strlen(JOBS_WAITING)) != 0) {
+        reason_append(&ret->reason, jobs_zone_problem(schedule->jobs, job));
+    } else if (job->problem && reason_code(job->problem) != REASON_ZONE_LOADING) {
         ret->status = LEDGER_BLOCKED;
-        snprintf(ret->reason, sizeof ret->reason, "%s", job->problem);
+        reason_append(&ret->reason, job->problem);
     }
 }
 
@@ -176,7 +163,7 @@ void stall_follow(struct schedule *schedule, struct job *job)
     judge(schedule, job, &standing);
     // Perhaps it is paused by one more, or one less.
     if ((job->spec.is_paused || job->streak) && job->stall && job->stall->status == standing.status)
-        memcpy(job->stall->reason, standing.reason, sizeof job->stall->reason);
+        reason_copy(job->stall->reason, sizeof job->stall->reason, standing.reason.packed);
     if (standing.status == (job->stall ? job->stall->status : LEDGER_OPEN))
         return;
     if (stall_may_settle(schedule, job))
@@ -189,9 +176,9 @@ void stall_follow(struct schedule *schedule, struct job *job)
                                       .from_ms = standing.from_ms,
                                       .since_ms = schedule->self->wall_ms,
                                       .write_ms = schedule->self->wall_ms + STALL_FIRST_MS};
-    memcpy(job->stall->reason, standing.reason, sizeof job->stall->reason);
-    if (streak_is_told(standing.reason))
-        story_write(schedule->self, job, NULL, standing.reason);
+    reason_copy(job->stall->reason, sizeof job->stall->reason, standing.reason.packed);
+    if (reason_code(standing.reason.packed) == REASON_SELF_PAUSED)
+        story_write(schedule->self, job, NULL, standing.reason.packed);
 }
 
 void stall_hand_over(struct schedule *schedule, struct job *job)

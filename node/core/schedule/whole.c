@@ -13,6 +13,7 @@
 #include "node/core/schedule/schedule.h"
 #include "node/core/self/self.h"
 #include "proto/definition.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -149,34 +150,24 @@ static void claim_parts(struct whole *whole, size_t count)
 
 // --- its end ---
 
-enum { WHOLE_TEXT_ROOM = 320 };
-
-// "2 of 8 shards failed, 1 did not finish", and `note`.
-static void tell_counts(const struct whole *whole, const char *note, char out[WHOLE_TEXT_ROOM])
+static struct reason explain_counts(const struct whole *whole)
 {
     const struct rollout *rollout = &whole->rollout;
-    const char *noun = whole->parts.kind == PARTS_SHARDS ? "shards" : whole->parts.kind ? "nodes" : "parts";
+    const char *unit = whole->parts.kind == PARTS_SHARDS ? "shards" : whole->parts.kind ? "nodes" : "tasks";
     uint32_t unrun_count = whole->count - rollout->ok_count - rollout->failed_count;
-    char more[40] = "";
-    if (rollout->failed_count && unrun_count)
-        snprintf(more, sizeof more, ", %u did not finish", unrun_count);
-    snprintf(out, WHOLE_TEXT_ROOM, "%u of %u %s %s%s%s%s",
-             rollout->failed_count ? rollout->failed_count
-             : unrun_count         ? unrun_count
-                                   : rollout->ok_count,
-             whole->count, noun,
-             rollout->failed_count ? "failed"
-             : unrun_count         ? "did not finish"
-                                   : "ok",
-             more, note[0] ? "; " : "", note);
+    if (rollout->failed_count)
+        return reason_make(REASON_TASKS_FAILED, rollout->failed_count, whole->count, unit, unrun_count);
+    if (unrun_count)
+        return reason_make(REASON_TASKS_UNFINISHED, unrun_count, whole->count, unit);
+    return reason_make(REASON_TASKS_OK, rollout->ok_count, whole->count, unit);
 }
 
 static void end(struct whole *whole, enum ledger_status status, const char *note)
 {
-    char reason[WHOLE_TEXT_ROOM];
-    tell_counts(whole, note, reason);
+    struct reason reason = explain_counts(whole);
+    reason_append(&reason, note);
     const struct ledger_result shape = {.status = status,
-                                        .reason = reason,
+                                        .reason = reason.packed,
                                         .started_ms = whole->rollout.begun_ms,
                                         .ended_ms = whole->rollout.claimed_ms};
     schedule_close_attempt(whole->schedule, whole->job, known_find(&whole->job->known, &whole->key),
@@ -195,11 +186,10 @@ static enum ledger_status status_of(const struct whole *whole, enum ledger_statu
 
 static void stop(struct whole *whole)
 {
-    char note[NAME_JOB_ROOM + 64];
     uint32_t attempt = open_of(whole->job, &whole->key)->number;
     bool can_go_on = attempt < LIMIT_ATTEMPT_MAX;
-    snprintf(note, sizeof note, "stopped: `katydid resume %s` goes on", name_short_job(whole->job->name));
-    end(whole, LEDGER_FAILED, can_go_on ? note : "stopped too often");
+    const struct reason note = reason_make(REASON_ROLLOUT_STOPPED, whole->job->name);
+    end(whole, LEDGER_FAILED, can_go_on ? note.packed : REASON_CONST(ROLLOUT_STOPPED_TOO_OFTEN));
     if (can_go_on)
         claim_whole(whole->schedule, whole->job, whole->key, attempt + 1);
 }
@@ -240,16 +230,16 @@ static const char *find_end(const struct whole *whole, bool is_stopped, enum led
     *ret_status = LEDGER_SKIPPED;
     if (!job->spec.fanout_kind ||
         (whole->key.trigger != OCCURRENCE_ORDER && whole->key.schedule_version != job->spec.schedule_version))
-        return "the schedule was changed";
+        return REASON_CONST(FANOUT_SCHEDULE_CHANGED);
     if (is_stopped && is_other_begun(whole))
-        return "a later due time took its place";
+        return REASON_CONST(FANOUT_SUPERSEDED);
     *ret_status = LEDGER_MISSED;
     if (whole->count - whole->rest_count >= PARTS_COUNT_MAX)
-        return "too many nodes match";
+        return REASON_CONST(FANOUT_TOO_MANY_NODES);
     if (schedule->self->wall_ms > start_time_limit_ms(schedule->jobs, job, &whole->key))
-        return "its total limit has passed";
+        return REASON_CONST(FANOUT_TOTAL_LIMIT);
     if (whole->rollout.begun_ms && schedule->self->wall_ms > since_ms + DEFINITION_WAIT_LIMIT_MS_MAX)
-        return "it was not through within 23h";
+        return REASON_CONST(FANOUT_TOO_LONG);
     return NULL;
 }
 
@@ -276,7 +266,7 @@ static void step(struct whole *whole, const struct known_due *due, bool is_cance
     else if (whole->rollout.open_count)
         return;
     else if (is_cancelled)
-        end(whole, status_of(whole, LEDGER_CANCELLED), "cancelled");
+        end(whole, status_of(whole, LEDGER_CANCELLED), REASON_CONST(FANOUT_CANCELLED));
     else if (!is_left)
         end(whole, status_of(whole, unrun), whole->rest_count ? why : "");
     else if (!is_stopped && !whole->job->stall)
@@ -323,7 +313,8 @@ static void advance(struct schedule *schedule, struct job *job, struct known_key
         return;
     list_rest(&whole);
     if (has_rolled(&whole))
-        end(&whole, whole.rollout.failed_count ? LEDGER_FAILED : LEDGER_SKIPPED, "it rolls no more");
+        end(&whole, whole.rollout.failed_count ? LEDGER_FAILED : LEDGER_SKIPPED,
+            REASON_CONST(ROLLOUT_REMOVED));
     else
         step(&whole, known_find(&job->known, &key), is_cancelled);
     free(whole.rest);

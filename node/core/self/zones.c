@@ -4,6 +4,7 @@
 #include "node/core/self/outbox.h"
 #include "node/core/self/self.h"
 #include "proto/frame.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -38,7 +39,7 @@ const struct zone *zones_find(struct self *self, const char *name, const char **
     if (strcmp(name, "UTC") == 0)
         return zone_utc();
     if (strlen(name) >= sizeof self->zones.items->name) {
-        *ret_problem = "the zone's name is too long";
+        *ret_problem = REASON_CONST(ZONE_NAME_TOO_LONG);
         return NULL;
     }
     struct zones_item *item = zones_find_item(&self->zones, name);

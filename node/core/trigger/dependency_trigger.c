@@ -17,6 +17,7 @@
 #include "proto/ledger.h"
 #include "proto/limits.h"
 #include "proto/name.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -57,11 +58,11 @@ static struct budget budget_of(const struct schedule *schedule, const struct job
 }
 
 // It is a trouble of the job until an hour has passed without another.
-static void note_drop(const struct schedule *schedule, struct job *job, uint16_t trigger, const char *reason)
+static void note_drop(const struct schedule *schedule, struct job *job, uint16_t trigger,
+                      struct reason reason)
 {
-    char text[LIMIT_TEXT_SIZE_MAX];
-    snprintf(text, sizeof text, "%.200s; `katydid runs %.130s`", reason, name_short_job(job->name));
-    (void)jobs_set_trouble(&job->triggers[trigger], text);
+    reason_append(&reason, reason_make(REASON_SEE_RUNS, job->name).packed);
+    (void)jobs_set_trouble(&job->triggers[trigger], reason.packed);
     job->triggers[trigger].drops.reported_ms = schedule->self->now_ms;
 }
 
@@ -75,7 +76,6 @@ void dependency_trigger_forget_drops(const struct schedule *schedule, struct tri
 static void occur(struct schedule *schedule, struct job *job, const struct known_key *key,
                   const char *upstream)
 {
-    char reason[LIMIT_TEXT_SIZE_MAX];
     if (known_find(&job->known, key))
         return;
     struct budget budget = budget_of(schedule, job, key, upstream);
@@ -83,13 +83,13 @@ static void occur(struct schedule *schedule, struct job *job, const struct known
         (void)schedule_occur(schedule, job, key->trigger, &key->cause);
         return;
     }
-    snprintf(reason, sizeof reason, "%s ended more than %d times in an hour: what follows is passed over",
-             upstream ? name_short_job(upstream) : "what it comes after", (int)ENDS_PER_HOUR);
+    const struct reason reason = reason_make(REASON_UPSTREAM_TOO_FREQUENT, upstream, ENDS_PER_HOUR);
     note_drop(schedule, job, key->trigger, reason);
     if (budget.is_told)
         return;
-    schedule_close(schedule, job, key, LEDGER_SKIPPED, reason);
-    outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name, reason);
+    schedule_close(schedule, job, key, LEDGER_SKIPPED, reason.packed);
+    outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name,
+                  reason_text(reason.packed).text);
 }
 
 static int64_t window_start_ms(const struct schedule *schedule, const struct job *job)

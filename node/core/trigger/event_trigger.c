@@ -23,6 +23,7 @@
 #include "proto/ids.h"
 #include "proto/ledger.h"
 #include "proto/name.h"
+#include "proto/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -108,17 +109,13 @@ static void write_stretch(struct schedule *schedule, struct job *job, uint16_t t
     struct trigger_state *slot = &job->triggers[trigger];
     uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
     int64_t length_ms = slot->drops.last_ms - slot->drops.first_ms;
-    char reason[96], span[DURATION_TEXT_SIZE];
-    duration_print(throttle_ms, span);
-    if (throttle_ms)
-        snprintf(reason, sizeof reason, "throttled: at most one event in %s", span);
-    else
-        snprintf(reason, sizeof reason, "expired: more than %d events an hour", (int)EVENT_FATE_PER_HOUR);
+    const struct reason reason = throttle_ms ? reason_make(REASON_EVENT_THROTTLED, throttle_ms)
+                                             : reason_make(REASON_EVENT_RATE_LIMIT, EVENT_FATE_PER_HOUR);
     const struct known_key key = schedule_key(schedule, job, slot, slot->drops.first_ms);
     const struct ledger_verdict shape = {
         .count = MIN_OF(slot->drops.count, (uint64_t)length_ms + 1), // one a millisecond
         .status = throttle_ms ? LEDGER_SKIPPED : LEDGER_MISSED,
-        .reason = reason};
+        .reason = reason.packed};
     schedule_verdict(schedule, job, &key, slot->drops.last_ms, &shape);
     cursor_merge(&slot->cursor, slot->drops.last_ms);
     slot->drops.reported_ms = schedule->self->now_ms;
@@ -181,18 +178,18 @@ static void tell_capped(struct schedule *schedule, struct job *job, uint16_t tri
                         const struct listening *heard)
 {
     const struct definition_trigger *of = &jobs_definition(schedule->jobs, job)->triggers[trigger];
-    char text[200] = "";
+    struct reason reason = {0};
     bool is_capped = false;
     for (size_t i = 0; i < heard->count; i++)
         is_capped |= heard->items[i].fate == EVENT_FATE_CAPPED;
     if (is_capped)
-        snprintf(text, sizeof text, "more than %zu events %.80s an hour: what is more waits, or expires",
-                 event_fate_per_hour(of->throttle_ms), name_short_job(of->name));
-    if (!jobs_set_trouble(&job->triggers[trigger], text))
+        reason = reason_make(REASON_EVENTS_QUEUED, event_fate_per_hour(of->throttle_ms), of->name);
+    if (!jobs_set_trouble(&job->triggers[trigger], reason.packed))
         return;
-    story_write(schedule->self, job, NULL, is_capped ? text : REASON_CONST(LOG_EVENTS_RESUMED));
+    story_write(schedule->self, job, NULL, is_capped ? reason.packed : REASON_CONST(LOG_EVENTS_RESUMED));
     if (is_capped)
-        outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name, text);
+        outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name,
+                      reason_text(reason.packed).text);
 }
 
 static void forget_told(struct trigger_state *slot)

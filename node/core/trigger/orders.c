@@ -19,6 +19,7 @@
 #include "proto/ids.h"
 #include "proto/ledger.h"
 #include "proto/name.h"
+#include "proto/reason.h"
 
 #include <string.h>
 
@@ -147,7 +148,7 @@ static void close_order(struct schedule *schedule, struct job *job, const struct
     else if (job->problem)
         schedule_close(schedule, job, &key, LEDGER_BLOCKED, job->problem);
     else
-        schedule_close(schedule, job, &key, LEDGER_MISSED, "no node could start it in the time it was given");
+        schedule_close(schedule, job, &key, LEDGER_MISSED, REASON_CONST(NO_NODE_FOR_REQUEST));
 }
 
 void orders_tick(struct schedule *schedule)

@@ -29,6 +29,7 @@
 #include "proto/definition.h"
 #include "proto/frame.h"
 #include "proto/ids.h"
+#include "proto/reason.h"
 
 #include <string.h>
 

@@ -18,7 +18,7 @@
 //
 // To add a kind of trigger: name its cause in a room of node/core/cause, which the runner can recompute; give
 // it a look, called from look_at (triggers.c), that calls schedule_occur for whatever is not known yet; let
-// cause_describe fill in what START has to say beyond the cause, and cause_tell what people read.
+// cause_describe fill in what START has to say beyond the cause, and cause_explain what people read.
 #ifndef NODE_CORE_TRIGGER_TRIGGERS_H
 #define NODE_CORE_TRIGGER_TRIGGERS_H
 

@@ -93,7 +93,7 @@ static void describe_state(struct object out, const struct control_job *job)
     const struct object last = object_child_if(out, "last", job->last_due_ms);
     object_time(last, "due", job->last_due_ms);
     object_outcome(last, "outcome", job->last_status);
-    object_text_or_null(out, "problem", job->problem);
+    object_reason(out, "problem", job->problem);
     object_bool(out, "needs_attention", job->needs_person);
     object_count(out, "conflict_count", job->conflict_total);
     if (object_is_requested(out, "signed_definition"))

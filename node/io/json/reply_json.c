@@ -134,7 +134,7 @@ static void describe_run(struct object out, const void *item)
     object_text_or_null(out, "owner", run->owner);
     object_text_or_null(out, "node", run->node);
     object_outcome(out, "outcome", run->status);
-    object_text_or_null(out, "reason", run->reason);
+    object_reason(out, "reason", run->reason);
     object_time(out, "claimed", run->claimed_ms);
     object_time(out, "started", run->started_ms);
     object_time(out, "ended", run->ended_ms);

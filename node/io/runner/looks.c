@@ -4,11 +4,12 @@
 #include <string.h>
 
 #include "node/io/clock.h"
+#include "proto/reason.h"
 
 static void answer(struct looks *looks, const struct frame_preflight *question, const struct reason *found)
 {
     struct frame frame = {.kind = FRAME_LOOK, .preflight = *question};
-    memcpy(frame.reason, found->text, sizeof frame.reason);
+    reason_copy(frame.reason, sizeof frame.reason, found->packed);
     child_send(looks->child, &frame);
 }
 
@@ -53,9 +54,9 @@ void looks_ask(struct looks *looks, const struct check_world *world, const struc
         .definition = question->definition, .cause = FRAME_ORDERED, .attempt = 1};
     int outcome = check_standing(&check, world, &start);
     if (outcome == CHECK_DENIED && check.self)
-        reason_set(&found, "%s will deny it: %s", check.self->name, check.reason.text);
-    else if (outcome == 0 && check.user_trouble && strcmp(check.user_trouble, ACCOUNT_UNKNOWN) == 0)
-        reason_set(&found, "there is no user %s on %s", check.user.name, check.self->name);
+        found = reason_make(REASON_PREFLIGHT_DENIED, check.self->name, check.reason.packed);
+    else if (outcome == 0 && check.user_trouble == REASON_USER_UNKNOWN)
+        found = reason_make(REASON_PREFLIGHT_USER_UNKNOWN, check.user.name, check.self->name);
     if (outcome != 0 || check.user_trouble || is_stopping || !rehearse(looks, &check, question))
         answer(looks, question, &found);
     check_deinit(&check);
@@ -67,8 +68,8 @@ bool looks_settle(struct looks *looks, const struct starters_done *done)
         if (!item->starting || !run_id_equal(&item->id, &done->run))
             continue;
         struct reason found = done->flaw;
-        if (done->reason.text[0])
-            reason_set(&found, "on %s: %s", item->node, done->reason.text);
+        if (done->reason.packed[0])
+            found = reason_make(REASON_PREFLIGHT_FAILED, item->node, done->reason.packed);
         item->starting = NULL;
         answer(looks, &item->question, &found);
         return true;

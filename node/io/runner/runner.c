@@ -21,6 +21,7 @@
 #include "node/io/runner/runner_state.h"
 #include "node/io/runner/trust/pin.h"
 #include "node/io/store/ballast.h"
+#include "proto/reason.h"
 
 // --- starting ----------------------------------------------------------------
 
@@ -77,7 +78,7 @@ static int open_state(struct runner *runner)
 {
     struct reason reason;
     if (!evidence_open(&runner->evidence, runner->dir.runner, &reason))
-        return fail(runner->options->directory, reason.text);
+        return fail(runner->options->directory, reason_text(reason.packed).text);
     uint64_t lost = evidence_lost_bytes(&runner->evidence);
     int r = journal_open(&runner->journal, runner->dir.runner, clock_wall_ms(), runner_take_leftover, runner);
     if (r != 0)
@@ -246,7 +247,7 @@ static void stop(struct runner *runner)
                    runner->processes.live_count == 1 ? " is" : "s are");
     runner->is_stopping = true;
     runner->stop_at_ms = clock_now_ms() + RUNNER_STOP_MS;
-    snprintf(runner->refuses, sizeof runner->refuses, "the agent is being stopped");
+    reason_copy(runner->refuses, sizeof runner->refuses, REASON_CONST(AGENT_STOPPING));
     notice_service("STOPPING=1");
     runner_beat(runner);
     stop_runs(runner, FRAME_TERM);
@@ -368,7 +369,7 @@ static void authorize_watch(struct runner *runner, struct watches_item *item, ui
     if (outcome == CHECK_NEED)
         child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = item->definition});
     else if (outcome != 0 || check.user_trouble)
-        watches_disable(&runner->watches, item, outcome ? NULL : check.user_trouble, check.user.name);
+        watches_disable(&runner->watches, item, outcome ? REASON_NONE : check.user_trouble, check.user.name);
     else
         watches_enable(&runner->watches, item, &check.definition, &check.user, now_ms);
     check_deinit(&check);

@@ -6,12 +6,13 @@
 #include "node/io/clock.h"
 #include "node/io/notice.h"
 #include "node/io/runner/runner_state.h"
+#include "proto/reason.h"
 #include "proto/sorted.h"
 
 static void answer(struct runner *runner, const struct evidence_answer *answer)
 {
     struct frame frame = {.kind = FRAME_FLOOR, .record = answer->record, .ok = answer->ok};
-    memcpy(frame.reason, answer->reason.text, sizeof frame.reason);
+    reason_copy(frame.reason, sizeof frame.reason, answer->reason.packed);
     child_send(&runner->child, &frame);
 }
 
@@ -19,7 +20,7 @@ static void send_denied(struct runner *runner, const struct check *check)
 {
     struct frame frame = {
         .kind = FRAME_DENIED, .run = check->run, .start = *check->start, .rule = check->rule};
-    memcpy(frame.reason, check->reason.text, sizeof frame.reason);
+    reason_copy(frame.reason, sizeof frame.reason, check->reason.packed);
     child_send(&runner->child, &frame);
 }
 
@@ -95,7 +96,7 @@ static void settle_feed(struct runner *runner)
             notice_say(EFFECT_ERROR, "what was proved cannot be written: %s", strerror(-r));
         for (size_t i = 0; r != 0 && i < runner->answer_count; i++) {
             runner->answers[i].ok = false;
-            reason_set(&runner->answers[i].reason, "cannot be written: %s", strerror(-r));
+            runner->answers[i].reason = reason_make(REASON_RECORD_NOT_WRITTEN, strerror(-r));
         }
     }
     for (size_t i = 0; i < runner->answer_count; i++) {
@@ -217,8 +218,8 @@ uint64_t runner_check_gap(struct runner *runner)
     child_forgive(&runner->child, clock_now_ms());
     runner->resume_after_ns = now_ns;
     if (!runner->is_stopping)
-        snprintf(runner->refuses, sizeof runner->refuses, "the runner was away for %llu ms",
-                 (unsigned long long)gap_ms);
+        reason_copy(runner->refuses, sizeof runner->refuses,
+                    reason_make(REASON_RUNNER_SUSPENDED, gap_ms).packed);
     runner_beat(runner);
     return now_ns;
 }

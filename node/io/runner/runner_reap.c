@@ -10,6 +10,7 @@
 #include "node/io/notice.h"
 #include "node/io/runner/exec/descendants.h"
 #include "node/io/runner/runner_state.h"
+#include "proto/reason.h"
 
 enum {
     SETTLE_ROUND_COUNT = 400,
@@ -168,9 +169,9 @@ void runner_settle_leftovers(struct runner *runner)
         run->frame.status = LEDGER_LOST;
         run->frame.exit_code = -1;
         run->frame.ended_ms = clock_wall_ms();
-        snprintf(run->frame.reason, sizeof run->frame.reason, "%s",
-                 run->cause == PROCESSES_SHUTDOWN ? "the agent died while it ran"
-                                                  : "the machine was restarted while it ran");
+        reason_copy(run->frame.reason, sizeof run->frame.reason,
+                    run->cause == PROCESSES_SHUTDOWN ? REASON_CONST(AGENT_DIED)
+                                                     : REASON_CONST(MACHINE_RESTARTED));
         start_ended(runner, run);
     }
     if (lost)

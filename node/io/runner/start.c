@@ -10,6 +10,7 @@
 #include "node/io/notice.h"
 #include "node/io/runner/exec/spawn.h"
 #include "node/io/runner/runner_state.h"
+#include "proto/reason.h"
 
 static struct bytes input_of(const struct check *check)
 {
@@ -85,12 +86,10 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
     return run;
 }
 
-static void deny(struct runner *runner, const struct check *check, uint8_t rule, const char *why)
+static void deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason)
 {
     struct frame frame = {.kind = FRAME_DENIED, .run = check->run, .start = *check->start, .rule = rule};
-    struct reason reason;
-    reason_set(&reason, "journal: %s", why);
-    memcpy(frame.reason, reason.text, sizeof frame.reason);
+    reason_copy(frame.reason, sizeof frame.reason, reason);
     child_send(&runner->child, &frame);
 }
 
@@ -110,14 +109,12 @@ void start_ended(struct runner *runner, struct processes_run *run)
     child_send(&runner->child, &run->frame);
 }
 
-static void failed(struct runner *runner, struct processes_run *run, const char *what, const char *why)
+static void failed(struct runner *runner, struct processes_run *run, const char *reason)
 {
-    struct reason reason;
-    reason_set(&reason, "%s: %s", what, why);
     run->frame.kind = FRAME_ENDED;
     run->frame.ended_ms = clock_wall_ms();
     run->frame.status = LEDGER_FAILED;
-    memcpy(run->frame.reason, reason.text, sizeof run->frame.reason);
+    reason_copy(run->frame.reason, sizeof run->frame.reason, reason);
     run->state = PROCESSES_ENDED;
     start_ended(runner, processes_add(&runner->processes, run));
 }
@@ -126,11 +123,11 @@ static void begin(struct runner *runner, const struct check *check, struct proce
 {
     struct spawn_pipes pipes;
     if (check->user_trouble) {
-        failed(runner, run, check->user_trouble, check->user.name);
+        failed(runner, run, reason_make(check->user_trouble, check->user.name).packed);
     } else if (!lifeline_open(&run->lifeline) || !spawn_open_pipes(&pipes)) {
         const char *why = strerror(errno);
         lifeline_close(&run->lifeline);
-        failed(runner, run, "start", why);
+        failed(runner, run, reason_make(REASON_START_ERROR, why).packed);
     } else {
         pipes.lifeline = run->lifeline;
         run->output = pipes.output[0];
@@ -188,10 +185,10 @@ void start_run(struct runner *runner, const struct check *check)
     if (r == 0)
         note_interval(runner, check);
     if (r == JOURNAL_FULL) {
-        deny(runner, check, 5, "more orders than it can remember");
+        deny(runner, check, 5, REASON_CONST(JOURNAL_FULL));
     } else if (r != 0) {
         runner_give_up(runner, r);
-        deny(runner, check, 8, strerror(-r));
+        deny(runner, check, 8, reason_make(REASON_JOURNAL_ERROR, strerror(-r)).packed);
     } else {
         begin(runner, check, &run);
     }

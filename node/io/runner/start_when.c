@@ -1,6 +1,7 @@
 // start_when.c - a START that passed all checks meets the conditions of its job; nothing is in the journal
 // yet.
 #include "node/io/runner/runner_state.h"
+#include "proto/reason.h"
 
 static uint8_t ask_sensors(struct runner *runner, struct check *check)
 {
@@ -43,7 +44,7 @@ static uint8_t ask_command(struct runner *runner, struct check *check)
 static uint8_t ask_all(struct runner *runner, struct check *check)
 {
     if (check->is_user_late) {
-        reason_set(&check->reason, "%s: %s", check->user_trouble, check->user.name);
+        check->reason = reason_make(check->user_trouble, check->user.name);
         return FRAME_RULE_LOOKING;
     }
     // Without its user there is nobody to run a command as, and the start fails for that.

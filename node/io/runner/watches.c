@@ -11,6 +11,7 @@
 #include "node/io/clock.h"
 #include "node/io/notice.h"
 #include "node/io/runner/exec/spawn.h"
+#include "proto/reason.h"
 
 void watches_init(struct watches *watches, struct evidence *evidence, struct child *child)
 {
@@ -105,13 +106,11 @@ static void tell_trouble(struct watches *watches, const struct watches_item *ite
     child_send(watches->child, &frame);
 }
 
-// In words; "": there is none.
-PRINTF_LIKE(3, 4)
-static void set_trouble(struct watches *watches, struct watches_item *item, const char *format, ...)
+// `reason` is packed; "": the watch works.
+static void set_trouble(struct watches *watches, struct watches_item *item, const char *reason)
 {
     char text[FRAME_REASON_ROOM];
-    FORMAT_TEXT(text, format);
-    name_trim(text);
+    reason_copy(text, sizeof text, reason);
     if (item->is_told && strcmp(text, item->trouble) == 0)
         return;
     item->is_told = true;
@@ -194,7 +193,7 @@ void watches_enable(struct watches *watches, struct watches_item *item, const st
     struct spawn_process process;
     struct reason reason;
     if (!spawn_start(&request, &process, &reason)) {
-        set_trouble(watches, item, "cannot watch %.70s: %.60s", trigger->path, reason.text);
+        set_trouble(watches, item, reason_make(REASON_WATCH_FAILED, trigger->path, reason.packed).packed);
         item->retry_ms = now_ms + WATCHES_RETRY_MS_MAX;
         return;
     }
@@ -208,14 +207,15 @@ void watches_enable(struct watches *watches, struct watches_item *item, const st
     listen_to(watches, item);
 }
 
-void watches_disable(struct watches *watches, struct watches_item *item, const char *user_trouble,
+void watches_disable(struct watches *watches, struct watches_item *item, enum reason_code user_trouble,
                      const char *user)
 {
     end(item);
     if (user_trouble)
-        set_trouble(watches, item, "cannot watch: %s: %.60s", user_trouble, user);
+        set_trouble(watches, item,
+                    reason_make(REASON_WATCH_FAILED, "", reason_make(user_trouble, user).packed).packed);
     else
-        set_trouble(watches, item, "%s", "");
+        set_trouble(watches, item, "");
 }
 
 // --- news --------------------------------------------------------------------
@@ -268,15 +268,15 @@ static void take_state(struct watches *watches, struct watches_item *item, int p
         return;
     const struct definition_trigger *trigger = &definition.triggers[item->trigger];
     bool is_folder = trigger->name && trigger->name[0];
-    const char *word = problem == ENOENT    ? is_folder ? "no such directory" : "no such file or directory"
-                       : problem == ENOTDIR ? "not a directory"
-                       : problem == EACCES  ? "not readable for user "
-                                            : strerror(problem);
-    if (problem)
-        set_trouble(watches, item, "waits for %.70s: %s%s", trigger->path, word,
-                    problem == EACCES ? definition.user : "");
-    else
-        set_trouble(watches, item, "%s", "");
+    struct reason reason = {0};
+    if (problem == EACCES)
+        reason = reason_make(REASON_WATCH_UNREADABLE, trigger->path, definition.user);
+    else if (problem == ENOENT)
+        reason = reason_make(is_folder ? REASON_WATCH_NO_DIRECTORY : REASON_WATCH_NO_FILE, trigger->path);
+    else if (problem)
+        reason = reason_make(REASON_WATCH_ERROR, trigger->path,
+                             problem == ENOTDIR ? "not a directory" : strerror(problem));
+    set_trouble(watches, item, reason.packed);
     arena_deinit(&arena);
 }
 

@@ -16,6 +16,7 @@
 #include "node/io/runner/trust/evidence.h"
 #include "node/io/watch/watch.h"
 #include "node/io/watch/watch_report.h"
+#include "proto/reason.h"
 
 enum {
     WATCHES_COUNT_MAX = 64, // processes
@@ -37,8 +38,9 @@ struct watches_item { // one file trigger of one definition
     pid_t former_pid; // one such, while it hands over; 0: none
     uint64_t started_ms, retry_ms;
     unsigned deaths;
-    bool is_told;                    // whether it can look
-    char trouble[FRAME_REASON_ROOM]; // why it cannot, in words; "": it can, or it is not to be watched now
+    bool is_told; // whether it can look
+    char
+        trouble[FRAME_REASON_ROOM]; // packed reason why it cannot; "": it can, or it is not to be watched now
 };
 
 struct watches_news {
@@ -75,7 +77,7 @@ void watches_prune(struct watches *watches, bool is_stopping);
 void watches_enable(struct watches *watches, struct watches_item *item, const struct definition *definition,
                     const struct account *user, uint64_t now_ms);
 // The item's job may not run here: ends its watcher. `user_trouble` is NULL, or why `user` was not found.
-void watches_disable(struct watches *watches, struct watches_item *item, const char *user_trouble,
+void watches_disable(struct watches *watches, struct watches_item *item, enum reason_code user_trouble,
                      const char *user);
 // Expires old file events and resends those that no START has consumed. Call once a second.
 void watches_tick(struct watches *watches, uint64_t now_ms);

@@ -6,15 +6,13 @@
 
 #include "crdt/scope.h"
 #include "node/io/runner/exec/environment.h"
+#include "proto/reason.h"
 
 enum { RERUN_COUNT_MAX = 2 }; // attempts after a loss, beside the retries the definition asks for
 
-int check_deny(struct check *check, const char *text, ...)
+int check_deny_for(struct check *check, const char *reason)
 {
-    va_list arguments;
-    va_start(arguments, text);
-    reason_set_list(&check->reason, text, arguments);
-    va_end(arguments);
+    reason_copy(check->reason.packed, sizeof check->reason.packed, reason);
     return CHECK_DENIED;
 }
 
@@ -87,9 +85,9 @@ static int rule_fresh(struct check *check)
     const struct check_world *world = check->world;
     uint64_t sent_ns = check->start->sent_boottime_ns;
     if (world->refuses)
-        return check_deny(check, "%s", world->refuses);
+        return check_deny_for(check, world->refuses);
     if (sent_ns > world->boottime_ns || world->boottime_ns - sent_ns > CHECK_FRESH_MS * UINT64_C(1000000))
-        return check_deny(check, "stale: the start was sent too long ago");
+        return check_deny(check, REASON_START_STALE);
     return 0;
 }
 
@@ -102,30 +100,29 @@ static int rule_definition(struct check *check)
         floors_find(&check->world->evidence->floors, definition->namespace_name, definition->name);
     uint64_t life = floor ? floor_life(floor) : 0;
     if (life == 0)
-        return check_deny(check, "no definition of %s is in force here", check->occurrence.job);
+        return check_deny(check, REASON_DEFINITION_MISSING, check->occurrence.job);
     if (life % 2 == 0)
-        return check_deny(check, "%s is deleted", check->occurrence.job);
+        return check_deny(check, REASON_DEFINITION_DELETED, check->occurrence.job);
     if (!hash_equal(&floor->definition.by.id, &check->start->definition))
-        return check_deny(check, "another definition of %s is in force", check->occurrence.job);
+        return check_deny(check, REASON_DEFINITION_DIFFERS, check->occurrence.job);
     if (floor_is_paused(floor, check->world->wall_ms))
-        return check_deny(check, "%s is paused", check->occurrence.job);
+        return check_deny(check, REASON_DEFINITION_PAUSED, check->occurrence.job);
     if (definition_find_unmet_need(definition))
-        return check_deny(check, "needs %s", definition_find_unmet_need(definition));
+        return check_deny(check, REASON_FEATURE_MISSING, definition_find_unmet_need(definition));
     for (size_t i = 0; i < definition->trigger_count; i++)
         if (definition->triggers[i].kind > DEFINITION_NEWS)
-            return check_deny(check, "needs newer triggers");
+            return check_deny(check, REASON_TRIGGER_UNSUPPORTED);
     return 0;
 }
 
-int check_permission(struct check *check, const char *what, const struct node_id *signer,
+int check_permission(struct check *check, enum reason_code code, const struct node_id *signer,
                      const struct permission_request *request)
 {
     // The correction comes from the network process, so it may only make it later.
     int64_t wall_ms = MAX_OF(check->world->wall_ms, check_wall_ms(check));
     enum permission permission =
         permission_judge_at(&check->world->evidence->authority, signer, request, wall_ms);
-    return permission == PERMISSION_GRANTED ? 0
-                                            : check_deny(check, "%s%s", what, permission_text(permission));
+    return permission == PERMISSION_GRANTED ? 0 : check_deny(check, code, permission_text(permission));
 }
 
 static int judge_definition(struct check *check)
@@ -138,7 +135,7 @@ static int judge_definition(struct check *check)
                                                .labels = &check->self->labels,
                                                .stamp = definition->stamp,
                                                .authority_number = definition->authority_number};
-    return check_permission(check, "", &check->entry->signer, &request);
+    return check_permission(check, REASON_NOT_PERMITTED, &check->entry->signer, &request);
 }
 
 // Who is not root runs jobs as itself only. As root a user nobody knows is the start's failure, not a denial.
@@ -147,24 +144,23 @@ static int judge_user(struct check *check)
     const struct check_world *world = check->world;
     const char *name = check->definition.user;
     const struct account *account = account_find(world->accounts, name, world->now_ms);
-    check->user_trouble = account ? NULL : world->accounts->why;
+    check->user_trouble = account ? REASON_NONE : world->accounts->why;
     check->is_user_late = !account && world->accounts->is_late;
     if (account)
         check->user = *account;
     else
         memcpy(check->user.name, name, sizeof check->user.name);
     if (geteuid() != 0 && !check->is_user_late && (!account || account->user != geteuid()))
-        return check_deny(check, "user %s: this agent was not started by root and cannot become another user",
-                          name);
+        return check_deny(check, REASON_USER_NEEDS_ROOT, name);
     return 0;
 }
 
 static int rule_permission(struct check *check)
 {
     if (!check->self)
-        return check_deny(check, "nothing proves this node's labels here yet");
+        return check_deny(check, REASON_LABELS_UNVERIFIED);
     if (check->self->is_revoked)
-        return check_deny(check, "this node is revoked");
+        return check_deny(check, REASON_NODE_REVOKED);
     int outcome = judge_definition(check);
     if (outcome == 0)
         outcome = check_order(check);
@@ -179,11 +175,11 @@ static int judge_place(struct check *check)
 {
     const struct definition *definition = &check->definition;
     if (!labels_cover(&check->self->labels, &definition->where))
-        return check_deny(check, "this node's labels do not match the selector");
+        return check_deny(check, REASON_SELECTOR_MISMATCH);
     if (definition->node[0] && strcmp(definition->node, check->self->name) != 0)
-        return check_deny(check, "it is for node %s, this is %s", definition->node, check->self->name);
+        return check_deny(check, REASON_WRONG_NODE, definition->node, check->self->name);
     if (!definition_allows_name(definition, check->self->name))
-        return check_deny(check, "it is never to run on %s", check->self->name);
+        return check_deny(check, REASON_NODE_EXCLUDED, check->self->name);
     return 0;
 }
 
@@ -193,10 +189,9 @@ static int judge_part(struct check *check)
     const struct parts *parts = &check->definition.parts;
     unsigned count = check->start->part.count;
     if (count != parts->count)
-        return check_deny(check, "its due times have %u numbered parts, not %u", (unsigned)parts->count,
-                          count);
+        return check_deny(check, REASON_SHARD_COUNT_MISMATCH, parts->count, count);
     if (parts->kind == PARTS_ROLLING && !check->start->targeted)
-        return check_deny(check, "it rolls over the nodes, so its starts name one");
+        return check_deny(check, REASON_ROLLOUT_TARGET_MISSING);
     return 0;
 }
 
@@ -207,14 +202,13 @@ static int rule_target(struct check *check)
     if (outcome)
         return outcome;
     if (check->order && !check->order->is_for_me)
-        return check_deny(check, "the order is for other nodes");
+        return check_deny(check, REASON_REQUEST_OTHER_NODES);
     outcome = judge_part(check);
     if (outcome || definition->parts.kind || check_is_order(check))
         return outcome;
     bool each_node = definition->spread == DEFINITION_SPREAD_ALL;
     if (check->start->targeted != each_node)
-        return check_deny(check, each_node ? "it runs on each node, so its due times name one"
-                                           : "it runs on one node, so its due times name none");
+        return check_deny(check, each_node ? REASON_TARGET_MISSING : REASON_TARGET_UNEXPECTED);
     return 0;
 }
 
@@ -228,12 +222,11 @@ static int judge_attempt(struct check *check)
     bool was_early = seen_was_early(check->world->seen, &check->key, check->start->clock_offset_ms);
     unsigned last = was_early ? 0 : seen_attempt(check->world->seen, &check->key);
     if (attempt > most || attempt > LIMIT_ATTEMPT_MAX)
-        return check_deny(check, "attempt %u of at most %u", attempt,
-                          MIN_OF(most, (unsigned)LIMIT_ATTEMPT_MAX));
+        return check_deny(check, REASON_ATTEMPT_LIMIT, attempt, MIN_OF(most, (unsigned)LIMIT_ATTEMPT_MAX));
     if (last >= attempt)
-        return check_deny(check, "attempt %u of it has started here before", last);
+        return check_deny(check, REASON_ATTEMPT_REPEATED, last);
     if (seen_is_forgotten(check->world->seen, &check->key))
-        return check_deny(check, "it is older than the journal remembers of this trigger");
+        return check_deny(check, REASON_OLDER_THAN_JOURNAL);
     return 0;
 }
 
@@ -256,7 +249,7 @@ static int judge_busy(struct check *check)
     size_t live = processes_count_live(processes, &check->job_hash);
     size_t most = definition_parallel_count(&check->definition) * check_part_count(check);
     if (live >= most)
-        return check_deny(check, "busy: %zu of at most %zu of its runs are going on here", live, most);
+        return check_deny(check, REASON_CONCURRENCY_LIMIT, live, most);
     return 0;
 }
 
@@ -269,24 +262,23 @@ static int rule_room(struct check *check)
     if (check->starts_per_hour &&
         seen_count_since(check->world->seen, check->key.series, check->world->wall_ms - CHECK_HOUR_MS) >=
             check->starts_per_hour)
-        return check_deny(check, "more than %zu starts of this trigger within an hour",
-                          check->starts_per_hour);
+        return check_deny(check, REASON_TRIGGER_RATE_LIMIT, check->starts_per_hour);
     outcome = judge_busy(check);
     if (outcome != 0)
         return outcome;
     if (processes->live_count >= LIMIT_RUNNING_COUNT_MAX)
-        return check_deny(check, "%d runs are going on here", LIMIT_RUNNING_COUNT_MAX);
+        return check_deny(check, REASON_RUN_COUNT_LIMIT, LIMIT_RUNNING_COUNT_MAX);
     if (processes->count >= LIMIT_OPEN_COUNT_MAX)
-        return check_deny(check, "too many ends of runs wait to be stored");
+        return check_deny(check, REASON_RESULT_BACKLOG);
     if (!take_token(check->world))
-        return check_deny(check, "more than %d starts a second", CHECK_RATE_PER_SECOND);
+        return check_deny(check, REASON_START_RATE_LIMIT, CHECK_RATE_PER_SECOND);
     return 0;
 }
 
 static int rule_at_most_once(struct check *check)
 {
     if (check->definition.guarantee == DEFINITION_AT_MOST_ONCE)
-        return check_deny(check, "at most once needs grants, which this build does not have");
+        return check_deny(check, REASON_AT_MOST_ONCE_UNSUPPORTED);
     return 0;
 }
 
@@ -295,7 +287,7 @@ static int rule_names(struct check *check)
     for (size_t i = 0; i < check->definition.environment_count; i++)
         if (strncmp(check->definition.environment[i].key, ENVIRONMENT_PREFIX, strlen(ENVIRONMENT_PREFIX)) ==
             0)
-            return check_deny(check, "a definition may not set %s", check->definition.environment[i].key);
+            return check_deny(check, REASON_VARIABLE_RESERVED, check->definition.environment[i].key);
     return 0;
 }
 

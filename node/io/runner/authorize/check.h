@@ -23,6 +23,7 @@
 #include "node/io/runner/exec/seen.h"
 #include "node/io/runner/exec/zone_files.h"
 #include "node/io/runner/trust/evidence.h"
+#include "proto/reason.h"
 
 enum {
     CHECK_DENIED = 1,
@@ -79,7 +80,7 @@ struct check {
     size_t starts_per_hour;              // of this trigger and part; 0: no bound
     int64_t happened_ms;                 // when what it is for happened; 0: it has a due time, or is an order
     struct account user;                 // name only when there is no such user
-    const char *user_trouble;            // why there is none; NULL: there is
+    enum reason_code user_trouble;       // why there is no account (takes the name); 0: there is one
     bool is_user_late;                   // there may be one in a moment
     const struct watches_news *news;     // of a file; NULL: it is not about one
     struct hash needed;                  // CHECK_NEED
@@ -96,11 +97,12 @@ int check_standing(struct check *check, const struct check_world *world,
                    const struct frame_start *start) WARN_UNUSED;
 void check_deinit(struct check *check);
 
-// For the rooms check*.c: notes why and returns CHECK_DENIED.
-PRINTF_LIKE(2, 3) int check_deny(struct check *check, const char *text, ...);
+// For check*.c: these record the reason and return CHECK_DENIED. check_deny takes what reason_make does.
+int check_deny_for(struct check *check, const char *reason);
+#define check_deny(check, ...) check_deny_for((check), reason_make(__VA_ARGS__).packed)
 int check_need(struct check *check, const struct hash *record); // returns CHECK_NEED
-// May the signer still make this start? `what` begins the answer when not: "order: " or "".
-int check_permission(struct check *check, const char *what, const struct node_id *signer,
+// Checks that the signer may still cause this start. If not, denies it with `code`, which takes one text.
+int check_permission(struct check *check, enum reason_code code, const struct node_id *signer,
                      const struct permission_request *request);
 bool check_is_order(const struct check *check);
 bool check_is_backfill(const struct check *check);    // a past due time, by an order

@@ -6,6 +6,7 @@
 #include "node/core/calendar/trigger.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/io/runner/authorize/check.h"
+#include "proto/reason.h"
 
 enum { GROWTH_ONE = 1000 };
 
@@ -86,9 +87,9 @@ static int judge_offset(struct check *check)
         return 0;
     if (trigger->kind != DEFINITION_EVERY || definition->blackout_count || definition->not_before_ms ||
         definition->not_after_ms || definition->max_clock_error_ms)
-        return check_deny(check, "this node's clock is said to be wrong, and the job goes by it");
+        return check_deny(check, REASON_CLOCK_WRONG_FOR_JOB);
     if (!trigger->from_end && check_paid_ns(check, trigger) > check->world->boottime_ns)
-        return check_deny(check, "by a wrong clock it may not start more often than its period");
+        return check_deny(check, REASON_CLOCK_WRONG_TOO_OFTEN);
     return 0;
 }
 
@@ -96,18 +97,18 @@ static int judge_time(struct check *check, const struct due *due)
 {
     int64_t due_ms = check->start->due_ms, late_ms = check_wall_ms(check) - due_ms;
     if (due_ms <= stamp_wall_ms(check->definition.since))
-        return check_deny(check, "it lies before this schedule began");
+        return check_deny(check, REASON_DUE_BEFORE_SCHEDULE);
     if (late_ms < 0)
-        return check_deny(check, "it is due in %lld ms by this node's clock", (long long)-late_ms);
+        return check_deny(check, REASON_NOT_YET_DUE, -late_ms);
     if (!due_is(due, due_ms))
-        return check_deny(check, "no trigger of the definition is due then");
+        return check_deny(check, REASON_NOT_A_DUE_TIME);
     int64_t end_ms;
     if (due_is_blacked_out(due, due_ms, &end_ms))
-        return check_deny(check, "it lies in a blackout");
+        return check_deny(check, REASON_DUE_IN_BLACKOUT);
     if (check->definition.total_limit_ms && late_ms > (int64_t)check->definition.total_limit_ms)
-        return check_deny(check, "it is %lld s late, beyond its total limit", (long long)(late_ms / 1000));
+        return check_deny(check, REASON_LATE_BEYOND_TOTAL_LIMIT, (late_ms / 1000));
     if (late_ms > window_ms(check, due))
-        return check_deny(check, "it is %lld s late, beyond its window", (long long)(late_ms / 1000));
+        return check_deny(check, REASON_LATE_BEYOND_WINDOW, (late_ms / 1000));
     return 0;
 }
 
@@ -119,13 +120,13 @@ static int judge_meant(struct check *check, int64_t longer_ms)
     int64_t wall_ms = check->world->wall_ms;
     if (strcmp(order->namespace_name, definition->namespace_name) != 0 ||
         strcmp(order->name, definition->name) != 0)
-        return check_deny(check, "the order is for another job");
+        return check_deny(check, REASON_REQUEST_OTHER_JOB);
     if (order->life != definition->life)
-        return check_deny(check, "the order is for another life of the job");
+        return check_deny(check, REASON_REQUEST_OTHER_INCARNATION);
     if (wall_ms < order->not_before_ms)
-        return check_deny(check, "the order is for later");
+        return check_deny(check, REASON_REQUEST_TOO_EARLY);
     if (wall_ms > order->not_after_ms + check_waiting_ms(check) + longer_ms)
-        return check_deny(check, "the order is too old");
+        return check_deny(check, REASON_REQUEST_EXPIRED);
     return 0;
 }
 
@@ -134,12 +135,11 @@ static int judge_past(struct check *check, const struct due *due)
     const struct order *order = &check->order->order;
     int64_t due_ms = check->start->due_ms;
     if (due_ms < order->from_ms || due_ms > order->until_ms || !order->from_ms)
-        return check_deny(check, "the order is for other due times");
+        return check_deny(check, REASON_REQUEST_OTHER_DUE_TIMES);
     if (due_ms > check->world->wall_ms)
-        return check_deny(check, "it is due in %lld ms by this node's clock",
-                          (long long)(due_ms - check->world->wall_ms));
+        return check_deny(check, REASON_NOT_YET_DUE, (due_ms - check->world->wall_ms));
     if (!trigger_is_due(due_trigger(due), due_ms))
-        return check_deny(check, "no trigger of the definition is due then");
+        return check_deny(check, REASON_NOT_A_DUE_TIME);
     return judge_meant(check, LIMIT_ORDER_MS_MAX);
 }
 
@@ -149,7 +149,7 @@ const struct zone *check_zone(struct check *check)
     if (!zone && !due_needs_zone(&check->definition))
         return zone_utc();
     if (!zone)
-        check_deny(check, "time zone %s is not known here", check->definition.zone);
+        check_deny(check, REASON_ZONE_NOT_LOADED, check->definition.zone);
     return zone;
 }
 
@@ -158,7 +158,7 @@ static int judge_trigger(struct check *check)
     const struct definition *definition = &check->definition;
     bool local = strcmp(definition->zone, "local") == 0;
     if (local && definition->spread != DEFINITION_SPREAD_ALL && !definition->node[0])
-        return check_deny(check, "zone local needs a job for one named node or for each");
+        return check_deny(check, REASON_LOCAL_ZONE_NEEDS_NODE);
     const struct zone *zone = check_zone(check);
     if (!zone)
         return CHECK_DENIED;
@@ -166,9 +166,9 @@ static int judge_trigger(struct check *check)
     struct trigger_error error = {0};
     int outcome = due_open(definition, check->start->trigger, zone, &due, &error);
     if (outcome == DUE_NO_CALENDAR)
-        return check_deny(check, "its trigger has no due times");
+        return check_deny(check, REASON_TRIGGER_WITHOUT_DUE_TIMES);
     if (outcome)
-        return check_deny(check, "its trigger cannot be computed: %s", error.text);
+        return check_deny(check, REASON_TRIGGER_NOT_COMPUTABLE, error.text);
     outcome = check_is_backfill(check) ? judge_past(check, due) : judge_time(check, due);
     due_free(due);
     return outcome;
@@ -178,9 +178,9 @@ static int judge_order(struct check *check)
 {
     const struct order *order = &check->order->order;
     if (check->start->due_ms != 0)
-        return check_deny(check, "an order has no due time");
+        return check_deny(check, REASON_REQUEST_WITH_DUE_TIME);
     if (order->from_ms)
-        return check_deny(check, "the order is for past due times");
+        return check_deny(check, REASON_REQUEST_IS_BACKFILL);
     return judge_meant(check, 0);
 }
 
@@ -207,7 +207,7 @@ int check_due(struct check *check)
     if (check_is_order(check))
         return judge_order(check);
     if (start->trigger >= check->definition.trigger_count)
-        return check_deny(check, "the definition has no trigger %u", start->trigger + 1u);
+        return check_deny(check, REASON_TRIGGER_MISSING, start->trigger + 1u);
     const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];
     if (check_is_backfill(check)) {
         check_part_series(check);
@@ -219,6 +219,6 @@ int check_due(struct check *check)
     if (!due_has_calendar(trigger))
         return check_happening(check, trigger);
     if (check_has_other_cause(check))
-        return check_deny(check, "a due time of a calendar has no other cause");
+        return check_deny(check, REASON_CALENDAR_WITH_CAUSE);
     return judge_trigger(check);
 }

@@ -14,6 +14,7 @@
 #include "node/core/cause/news.h"
 #include "node/io/runner/authorize/check.h"
 #include "node/io/runner/watches.h"
+#include "proto/reason.h"
 
 // A boot has no time that could be trusted, so each is a series of its own.
 static int judge_boot(struct check *check, const struct definition_trigger *trigger)
@@ -22,13 +23,11 @@ static int judge_boot(struct check *check, const struct definition_trigger *trig
     const struct hash cause = boot_cause(world->boot, &world->evidence->self);
     uint64_t up_ms = world->boottime_ns / 1000000;
     if (!hash_equal(&cause, &check->start->cause_record))
-        return check_deny(check, "it is not for this boot of this node");
+        return check_deny(check, REASON_OTHER_BOOT);
     if (up_ms < trigger->delay_ms)
-        return check_deny(check, "it is due %llu ms after the boot, %llu ms from now",
-                          (unsigned long long)trigger->delay_ms,
-                          (unsigned long long)(trigger->delay_ms - up_ms));
+        return check_deny(check, REASON_BOOT_TOO_SOON, trigger->delay_ms, (trigger->delay_ms - up_ms));
     if (check->definition.spread != DEFINITION_SPREAD_ALL && !check->definition.node[0])
-        return check_deny(check, "a boot trigger needs a job for one named node or for each");
+        return check_deny(check, REASON_BOOT_NEEDS_NODE);
     check->happened_ms = boot_due_ms(check_wall_ms(check), world->boottime_ns, trigger->delay_ms);
     check_part_series(check);
     return 0;
@@ -40,7 +39,7 @@ static int judge_file(struct check *check)
     const struct frame_start *start = check->start;
     const struct watches_news *news = watches_find(check->world->watches, &start->cause_record);
     if (!news || !hash_equal(&news->definition, &start->definition) || news->trigger != start->trigger)
-        return check_deny(check, "no such change of a file was seen here");
+        return check_deny(check, REASON_FILE_CHANGE_UNSEEN);
     check->happened_ms = news->wall_ms;
     check->news = news;
     check_part_series(check);
@@ -57,18 +56,16 @@ static int judge_after_end(struct check *check, const struct definition_trigger 
     int64_t first_ms =
         MAX_OF(stamp_wall_ms(definition->since) + (int64_t)trigger->period_ms, definition->not_before_ms);
     if (check_has_other_cause(check))
-        return check_deny(check, "an interval has no other cause");
+        return check_deny(check, REASON_INTERVAL_WITH_CAUSE);
     if (start->due_ms > check_wall_ms(check))
-        return check_deny(check, "it is due in %lld ms by this node's clock",
-                          (long long)(start->due_ms - check_wall_ms(check)));
+        return check_deny(check, REASON_NOT_YET_DUE, (start->due_ms - check_wall_ms(check)));
     if (start->due_ms < first_ms || (definition->not_after_ms && start->due_ms > definition->not_after_ms))
-        return check_deny(check, "the interval has not begun then, or is over");
+        return check_deny(check, REASON_INTERVAL_INACTIVE);
     if (!last || last->last.due_ms == start->due_ms) // another attempt or part
         return 0;
     uint64_t passed_ms = (check->world->boottime_ns - last->started_ns) / 1000000;
     if (passed_ms < trigger->period_ms)
-        return check_deny(check, "it started %llu ms ago, and its period is %llu ms",
-                          (unsigned long long)passed_ms, (unsigned long long)trigger->period_ms);
+        return check_deny(check, REASON_INTERVAL_TOO_SOON, passed_ms, trigger->period_ms);
     return 0;
 }
 
@@ -82,13 +79,13 @@ static int judge_node(struct check *check, const struct definition_trigger *trig
 {
     const struct directory_node *node = evidence_node(check->world->evidence, &check->event->signer);
     if (trigger->from == DEFINITION_FROM_OPERATORS)
-        return check_deny(check, "the job listens to events of operators only");
+        return check_deny(check, REASON_EVENT_NOT_FROM_OPERATOR);
     if (!node)
         return check_need(check, &check->event->id); // who needs it is shown its signer again too
     if (node->is_revoked)
-        return check_deny(check, "the node that emitted the event is revoked");
+        return check_deny(check, REASON_EVENT_SOURCE_REVOKED);
     if (!is_meant(trigger, node))
-        return check_deny(check, "the job does not listen to events of %s", node->name);
+        return check_deny(check, REASON_EVENT_OTHER_SOURCE, node->name);
     return 0;
 }
 
@@ -101,8 +98,8 @@ static int judge_operator(struct check *check, const struct definition_trigger *
                                                .stamp = event->stamp,
                                                .authority_number = event->authority_number};
     if (trigger->from == DEFINITION_FROM_NODES)
-        return check_deny(check, "the job listens to events of nodes only");
-    return check_permission(check, "event: ", &check->event->signer, &request);
+        return check_deny(check, REASON_EVENT_NOT_FROM_NODE);
+    return check_permission(check, REASON_EVENT_NOT_PERMITTED, &check->event->signer, &request);
 }
 
 static int judge_event_time(struct check *check)
@@ -110,13 +107,13 @@ static int judge_event_time(struct check *check)
     const struct event_record *event = &check->event->event;
     int64_t wall_ms = check->world->wall_ms, at_ms = stamp_wall_ms(event->stamp);
     if (event->expires_ms <= at_ms || event->expires_ms - at_ms > LIMIT_EVENT_MS_MAX)
-        return check_deny(check, "the event lives for more than a day");
+        return check_deny(check, REASON_EVENT_LIFETIME);
     if (event->stamp <= check->definition.since)
-        return check_deny(check, "the event came before this schedule began");
+        return check_deny(check, REASON_EVENT_BEFORE_SCHEDULE);
     if (at_ms > wall_ms + LIMIT_STAMP_AHEAD_MS)
-        return check_deny(check, "the event lies ahead, by this node's clock");
+        return check_deny(check, REASON_EVENT_IN_FUTURE);
     if (wall_ms > event->expires_ms + LIMIT_STAMP_AHEAD_MS + check_waiting_ms(check))
-        return check_deny(check, "the event has expired");
+        return check_deny(check, REASON_EVENT_EXPIRED);
     check->happened_ms = at_ms;
     check->key.due_ms = at_ms;
     return 0;
@@ -136,7 +133,7 @@ static int judge_event(struct check *check, const struct definition_trigger *tri
         return check_need(check, &check->start->cause_record);
     name_join_job(check->event->event.namespace_name, check->event->event.name, name);
     if (!name_fits(trigger->name, name))
-        return check_deny(check, "the job does not listen to %s", name);
+        return check_deny(check, REASON_EVENT_OTHER_NAME, name);
     int outcome = check->event->is_of_node ? judge_node(check, trigger) : judge_operator(check, trigger);
     check->starts_per_hour = starts_per_hour(trigger);
     return outcome ? outcome : judge_event_time(check);
@@ -150,13 +147,13 @@ static int judge_member(struct check *check, const struct definition_trigger *tr
     const struct directory_node *node = evidence_node(check->world->evidence, &change->node);
     const struct hash cause = member_change_cause(change);
     if (!hash_equal(&cause, &check->start->cause_record))
-        return check_deny(check, "the change of members is not what it is said to be");
+        return check_deny(check, REASON_MEMBER_EVENT_MISMATCH);
     if (!*member_change_text(change->change) || !(trigger->changes & change->change))
-        return check_deny(check, "the job does not wait for such a change of members");
+        return check_deny(check, REASON_MEMBER_EVENT_OTHER_KIND);
     if (!node)
-        return check_deny(check, "nothing proves who the member is");
+        return check_deny(check, REASON_MEMBER_UNVERIFIED);
     if (!is_meant(trigger, node))
-        return check_deny(check, "the job does not wait for changes of %s", node->name);
+        return check_deny(check, REASON_MEMBER_EVENT_OTHER_NODE, node->name);
     check->member = node;
     check->starts_per_hour = starts_per_hour(trigger);
     check->happened_ms = check->world->wall_ms;
@@ -169,7 +166,7 @@ static int judge_news(struct check *check)
 {
     struct news news;
     if (!news_decode(&check->start->cause_record, &news))
-        return check_deny(check, "what it is for is no news");
+        return check_deny(check, REASON_ALERT_INVALID);
     check->starts_per_hour = NEWS_STARTS_PER_HOUR;
     check->happened_ms = check->world->wall_ms;
     check->key.due_ms = check->world->wall_ms;
@@ -189,9 +186,9 @@ static int judge_upstream_time(struct check *check, int64_t ended_ms)
 {
     int64_t wall_ms = check->world->wall_ms;
     if (ended_ms <= stamp_wall_ms(check->definition.since))
-        return check_deny(check, "what it comes after ended before this schedule began");
+        return check_deny(check, REASON_UPSTREAM_BEFORE_SCHEDULE);
     if (ended_ms + upstream_window_ms(&check->definition) < wall_ms)
-        return check_deny(check, "what it comes after ended too long ago");
+        return check_deny(check, REASON_UPSTREAM_TOO_OLD);
     check->happened_ms = MIN_OF(ended_ms, wall_ms);
     return 0;
 }
@@ -217,22 +214,21 @@ static int judge_upstream(struct check *check, const struct definition_trigger *
         if (!shown || !shown->ends[i])
             return check_need(check, &check->start->cause_record);
         if (!evidence_find_node(evidence, &shown->ends[i]->signer))
-            return check_deny(check, "who signed what it comes after is no node of this fleet any more");
+            return check_deny(check, REASON_UPSTREAM_SIGNER_GONE);
         ends[i] = shown->ends[i]->end;
         ends[i].job = shown->ends[i]->job;
         ended_ms = MAX_OF(ended_ms, ends[i].ended_ms);
     }
     if (!upstream_cause(&of, ends, count, &cause))
-        return check_deny(check, "what was shown is not what it comes after");
+        return check_deny(check, REASON_UPSTREAM_MISMATCH);
     if (!hash_equal(&cause, &check->start->cause_record))
-        return check_deny(check, "what was shown has another cause");
+        return check_deny(check, REASON_UPSTREAM_OTHER_CAUSE);
     check->after = (struct pace_after){check->job_hash, {{0}}, cause, check->world->now_ms};
     if (!trigger->all)
         check->after.upstream = job_hash_of(ends[0].job, 0);
     if (!pace_allows_after(check->world->pace, &check->after))
-        return check_deny(check, "it came after %s %d times within an hour",
-                          trigger->all ? "other jobs" : name_short_job(ends[0].job),
-                          (int)PACE_AFTER_PER_HOUR);
+        return check_deny(check, REASON_UPSTREAM_RATE_LIMIT, trigger->all ? "" : ends[0].job,
+                          PACE_AFTER_PER_HOUR);
     check->shown = shown;
     check_part_series(check);
     return judge_upstream_time(check, ended_ms);
@@ -255,10 +251,10 @@ static int judge_limits(struct check *check, const struct definition_trigger *tr
         return CHECK_DENIED;
     int outcome = due_open_limits(definition, zone, &limits, &error);
     if (outcome)
-        return check_deny(check, "its blackouts cannot be computed: %s", error.text);
+        return check_deny(check, REASON_BLACKOUT_NOT_COMPUTABLE, error.text);
     const char *reason = due_limit(limits, at_ms);
     due_free(limits);
-    return reason ? check_deny(check, "what it is for came at a wrong time: %s", reason) : 0;
+    return reason ? check_deny(check, REASON_EVENT_AT_EXCLUDED_TIME, reason) : 0;
 }
 
 static int judge_cause(struct check *check, const struct definition_trigger *trigger)
@@ -267,9 +263,9 @@ static int judge_cause(struct check *check, const struct definition_trigger *tri
     if (trigger->kind == DEFINITION_EVERY)
         return judge_after_end(check, trigger);
     if (start->due_ms != 0)
-        return check_deny(check, "what happens has no due time");
+        return check_deny(check, REASON_EVENT_WITH_DUE_TIME);
     if (hash_is_zero(&start->cause_record))
-        return check_deny(check, "nothing is said to have happened");
+        return check_deny(check, REASON_CAUSE_MISSING);
     switch (trigger->kind) {
     case DEFINITION_AFTER:
         return judge_upstream(check, trigger);
@@ -284,7 +280,7 @@ static int judge_cause(struct check *check, const struct definition_trigger *tri
     case DEFINITION_NEWS:
         return judge_news(check);
     default:
-        return check_deny(check, "its trigger has no due times");
+        return check_deny(check, REASON_TRIGGER_WITHOUT_DUE_TIMES);
     }
 }
 

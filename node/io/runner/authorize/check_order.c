@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/io/runner/authorize/check.h"
+#include "proto/reason.h"
 
 static bool change_arguments(struct definition *definition, const struct order *order, struct arena *arena)
 {
@@ -47,12 +48,11 @@ static int change_command(struct check *check, const struct order *order)
 {
     struct definition *definition = &check->definition;
     if (strcmp(order->user, definition->user) != 0)
-        return check_deny(check, "the order is for user %s, and the job runs as %s", order->user,
-                          definition->user);
+        return check_deny(check, REASON_REQUEST_OTHER_USER, order->user, definition->user);
     arena_allow(&check->arena, order_words_size(order));
     if ((order->has_arguments && !change_arguments(definition, order, &check->arena)) ||
         (order->variable_count && !add_variables(definition, order, &check->arena)))
-        return check_deny(check, "the command is too large with what the order adds");
+        return check_deny(check, REASON_REQUEST_TOO_LARGE);
     return 0;
 }
 
@@ -67,6 +67,6 @@ int check_order(struct check *check)
         permission_order_request(order->namespace_name, order->user, order->stamp, order->authority_number);
     request.record = &check->order->id;
     request.labels = &check->self->labels;
-    int outcome = check_permission(check, "order: ", &check->order->signer, &request);
+    int outcome = check_permission(check, REASON_REQUEST_NOT_PERMITTED, &check->order->signer, &request);
     return outcome || !order_changes_command(order) ? outcome : change_command(check, order);
 }

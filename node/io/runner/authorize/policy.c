@@ -1,4 +1,5 @@
 #include "node/io/runner/authorize/policy.h"
+#include "proto/reason.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -34,7 +35,7 @@ static void clear(struct policy *policy)
     free(policy->lines);
     policy->lines = NULL;
     policy->line_count = 0;
-    policy->problem.text[0] = '\0';
+    policy->problem.packed[0] = '\0';
 }
 
 void policy_deinit(struct policy *policy)
@@ -106,10 +107,9 @@ static bool is_private(const struct stat *status)
 
 static void read_text(struct policy *policy, char *text)
 {
-    for (unsigned number = 1; text && !policy->problem.text[0]; number++)
+    for (unsigned number = 1; text && !policy->problem.packed[0]; number++)
         if (!read_line(policy, strsep(&text, "\n"), number))
-            reason_set(&policy->problem, "policy: line %u of %s is not understood, so nothing starts", number,
-                       policy->path);
+            policy->problem = reason_make(REASON_POLICY_SYNTAX, number, policy->path);
 }
 
 static void read_file(struct policy *policy, int fd)
@@ -117,9 +117,9 @@ static void read_file(struct policy *policy, int fd)
     char *text = base_alloc(POLICY_SIZE_MAX + 2, 1);
     ssize_t size = read(fd, text, POLICY_SIZE_MAX + 1);
     if (size < 0)
-        reason_set(&policy->problem, "policy: %s: %s, so nothing starts", policy->path, strerror(errno));
+        policy->problem = reason_make(REASON_POLICY_UNREADABLE, policy->path, strerror(errno));
     else if (size > POLICY_SIZE_MAX || strlen(text) != (size_t)size)
-        reason_set(&policy->problem, "policy: %s is too long or no text, so nothing starts", policy->path);
+        policy->problem = reason_make(REASON_POLICY_NOT_TEXT, policy->path);
     else
         read_text(policy, text);
     free(text);
@@ -143,9 +143,9 @@ static void refresh(struct policy *policy)
     if (error || has_changed(policy, &status)) {
         clear(policy);
         if (error && !missing)
-            reason_set(&policy->problem, "policy: %s: %s, so nothing starts", policy->path, strerror(error));
+            policy->problem = reason_make(REASON_POLICY_UNREADABLE, policy->path, strerror(error));
         else if (!error && !is_private(&status))
-            reason_set(&policy->problem, "policy: others may write %s, so nothing starts", policy->path);
+            policy->problem = reason_make(REASON_POLICY_WRITABLE, policy->path);
         else if (!error)
             read_file(policy, fd);
         policy->is_read = !error;
@@ -188,7 +188,7 @@ static bool allows(const struct policy *policy, const struct definition *definit
             line = &policy->lines[i];
     free(command);
     if (line && !line->allows)
-        reason_set(ret_reason, "policy: denied by line %u of %s", line->number, policy->path);
+        *ret_reason = reason_make(REASON_POLICY_DENIED, line->number, policy->path);
     return !line || line->allows;
 }
 
@@ -197,7 +197,7 @@ bool policy_allows(struct policy *policy, const struct definition *definition, s
     if (!policy->path)
         return true;
     refresh(policy);
-    if (policy->problem.text[0]) {
+    if (policy->problem.packed[0]) {
         *ret_reason = policy->problem;
         return false;
     }

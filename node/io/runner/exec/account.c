@@ -10,6 +10,7 @@
 
 #include "node/io/clock.h"
 #include "node/io/worker.h"
+#include "proto/reason.h"
 
 // Shared with the thread that asks; whoever lets go of it last frees it.
 struct account_question {
@@ -177,7 +178,7 @@ const struct account *account_find(struct account_cache *cache, const char *name
         slot->asked_ms = now_ms ? now_ms : 1;
         take_answer(slot, ACCOUNT_PATIENCE_MS);
     }
-    cache->why = slot->question ? "user: the name service does not answer" : ACCOUNT_UNKNOWN;
+    cache->why = slot->question ? REASON_USER_LOOKUP_TIMEOUT : REASON_USER_UNKNOWN;
     cache->is_late = slot->question && now_ms < slot->asked_ms + ACCOUNT_SILENT_MS;
     return slot->is_known ? &slot->account : NULL;
 }

@@ -16,6 +16,7 @@
 #include <sys/types.h>
 
 #include "proto/name.h"
+#include "proto/reason.h"
 
 enum {
     ACCOUNT_GROUP_COUNT_MAX = 1024,
@@ -25,8 +26,6 @@ enum {
     ACCOUNT_PATIENCE_MS = 250,
     ACCOUNT_SILENT_MS = 10000,
 };
-
-#define ACCOUNT_UNKNOWN "user: unknown" // `why`, when there is surely none
 
 struct account {
     char name[NAME_ROOM];
@@ -46,8 +45,8 @@ struct account_cache {
         bool is_known;
         uint64_t asked_ms; // 0: empty
     } slots[ACCOUNT_CACHE_COUNT];
-    const char *why; // account_find had none: a sentence part that the name ends
-    bool is_late;    // the same: but the answer is still to be expected
+    enum reason_code why; // account_find had none: a sentence part that the name ends
+    bool is_late;         // the same: but the answer is still to be expected
 };
 
 // Where its commands start: its home, even one that is missing, for a command that was written for one folder

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/io/notice.h"
+#include "proto/reason.h"
 
 enum {
     CPU_PERIOD_US = 100000,
@@ -201,15 +202,10 @@ static void print_size(uint64_t size_bytes, char out[SIZE_TEXT_ROOM])
     snprintf(out, SIZE_TEXT_ROOM, "%llu %s", (unsigned long long)size_bytes, UNITS[unit]);
 }
 
-PRINTF_LIKE(2, 3) static void add_reason(struct frame *ended, const char *text, ...)
+static void add_reason(struct frame *ended, const char *reason)
 {
-    struct reason more, all;
-    va_list arguments;
-    va_start(arguments, text);
-    reason_set_list(&more, text, arguments);
-    va_end(arguments);
-    reason_set(&all, "%s%s%s", ended->reason, ended->reason[0] ? "; " : "", more.text);
-    memcpy(ended->reason, all.text, sizeof ended->reason);
+    size_t size = strlen(ended->reason);
+    reason_copy(ended->reason + size, sizeof ended->reason - size, reason);
 }
 
 // A cgroup knows of processes that nobody waited for, but not of the time before it was made.
@@ -234,13 +230,13 @@ static void explain_failure(const struct cage *cage, const struct cgroup *cgroup
     // Only `oom` tells its own limit from a machine that ran out.
     if (cage->memory == CAGE_CGROUP && cgroup_read(cgroup, "memory.events", "oom ") &&
         cgroup_read(cgroup, "memory.events", "oom_kill "))
-        snprintf(ended->reason, sizeof ended->reason, "killed: memory limit %s", size);
+        reason_copy(ended->reason, sizeof ended->reason, reason_make(REASON_MEMORY_LIMIT, size).packed);
     if (cage->memory == CAGE_RLIMIT)
-        add_reason(ended, "it had a memory limit of %s a process", size);
+        add_reason(ended, reason_make(REASON_MEMORY_RLIMIT, size).packed);
     if (cage->processes == CAGE_CGROUP && cgroup_read(cgroup, "pids.events", "max "))
-        add_reason(ended, "process limit %u was reached", (unsigned)cage->process_limit);
+        add_reason(ended, reason_make(REASON_PROCESS_LIMIT, cage->process_limit).packed);
     if (cage->processes == CAGE_RLIMIT)
-        add_reason(ended, "it had a process limit of %u", (unsigned)cage->process_limit);
+        add_reason(ended, reason_make(REASON_PROCESS_RLIMIT, cage->process_limit).packed);
 }
 
 void cage_report(const struct cage *cage, const struct cage_house *house, struct frame *ended)
@@ -252,7 +248,7 @@ void cage_report(const struct cage *cage, const struct cage_house *house, struct
     if (ended->status == LEDGER_FAILED)
         explain_failure(cage, &cgroup, ended);
     if (cage->cpu == CAGE_NOT_ENFORCED)
-        add_reason(ended, "cpu limit not enforced: no cgroup for it here");
+        add_reason(ended, REASON_CONST(CPU_LIMIT_NOT_ENFORCED));
     if (cage->processes == CAGE_NOT_ENFORCED)
-        add_reason(ended, "process limit not enforced: no cgroup for it here");
+        add_reason(ended, REASON_CONST(PROCESS_LIMIT_NOT_ENFORCED));
 }

@@ -9,6 +9,7 @@
 
 #include "node/io/runner/exec/environment.h"
 #include "proto/definition.h"
+#include "proto/reason.h"
 
 // A child runs on a stack the sanitizers do not know.
 #define IN_CHILD __attribute__((no_sanitize("address", "undefined")))
@@ -149,40 +150,28 @@ bool flaw_is_of_script(const struct flaw *flaw)
     return flaw->kind == FLAW_WINDOWS || flaw->kind == FLAW_INTERPRETER || flaw->kind == FLAW_BARE;
 }
 
-void flaw_explain(const struct flaw_subject *subject, const struct flaw *flaw, char out[FLAW_TEXT_ROOM])
+struct reason flaw_explain(const struct flaw_subject *subject, const struct flaw *flaw)
 {
-    const size_t size = FLAW_TEXT_ROOM;
     const char *path = flaw->path, *node = subject->node;
-    out[0] = '\0';
     switch (flaw->kind) {
     case FLAW_NONE:
         break;
     case FLAW_MISSING:
-        if (subject->program[0] == '/')
-            snprintf(out, size, "there is no %s on %s", subject->program, node);
-        else
-            snprintf(out, size, "there is no command %s on %s in the job's PATH; write its whole path",
-                     subject->program, node);
-        break;
+        return reason_make(subject->program[0] == '/' ? REASON_PROGRAM_MISSING : REASON_PROGRAM_NOT_IN_PATH,
+                           subject->program, node);
     case FLAW_FORBIDDEN:
-        snprintf(out, size, "the job's user may not run %s on %s", path, node);
-        break;
+        return reason_make(REASON_PROGRAM_FORBIDDEN, path, node);
     case FLAW_NO_PROGRAM:
-        snprintf(out, size, "%s is no program on %s", path, node);
-        break;
+        return reason_make(REASON_PROGRAM_NOT_A_FILE, path, node);
     case FLAW_MODE:
-        snprintf(out, size, "%s is not executable on %s; chmod +x mends that", path, node);
-        break;
+        return reason_make(REASON_PROGRAM_NOT_EXECUTABLE, path, node);
     case FLAW_WINDOWS:
-        snprintf(out, size, "the lines of %s on %s end as on Windows (CRLF); sed -i 's/\\r$//' mends that",
-                 path, node);
-        break;
+        return reason_make(REASON_PROGRAM_CRLF, path, node);
     case FLAW_INTERPRETER:
-        snprintf(out, size, "%s is written for %s, which is not on %s", path, flaw->interpreter, node);
-        break;
+        return reason_make(REASON_PROGRAM_INTERPRETER_MISSING, path, flaw->interpreter, node);
     case FLAW_BARE:
-        snprintf(out, size, "%s on %s has no first line like #!/bin/sh, so %s", path, node,
-                 subject->is_for_shell ? "sh reads it" : "it cannot start");
-        break;
+        return reason_make(subject->is_for_shell ? REASON_PROGRAM_READ_BY_SHELL : REASON_PROGRAM_NO_SHEBANG,
+                           path, node);
     }
+    return (struct reason){0};
 }

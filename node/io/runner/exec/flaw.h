@@ -7,12 +7,12 @@
 #define NODE_IO_RUNNER_EXEC_FLAW_H
 
 #include "proto/name.h"
+#include "proto/reason.h"
 
 struct definition;
 
 enum {
     FLAW_ROOM = 256, // for a path; as much of a first line as Linux reads
-    FLAW_TEXT_ROOM = 3 * FLAW_ROOM,
 };
 
 struct flaw_subject {
@@ -47,7 +47,7 @@ const char *flaw_search_path(const struct definition *definition); // its PATH
 void flaw_find(const struct flaw_subject *subject, const char *search_path, struct flaw *ret_flaw);
 bool flaw_is_fatal(const struct flaw_subject *subject, const struct flaw *flaw); // it cannot start so
 bool flaw_is_of_script(const struct flaw *flaw); // a shell has misleading words for it
-// One sentence; "" of FLAW_NONE. It may hold any byte that the file does.
-void flaw_explain(const struct flaw_subject *subject, const struct flaw *flaw, char out[FLAW_TEXT_ROOM]);
+// Returns the empty reason for FLAW_NONE.
+struct reason flaw_explain(const struct flaw_subject *subject, const struct flaw *flaw);
 
 #endif

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "node/io/runner/exec/background.h"
+#include "proto/reason.h"
 
 static const bool ALLOWED[4][4] = {
     // [from][to]
@@ -319,7 +320,7 @@ void processes_started(struct processes *processes, struct processes_run *run,
     if (run->state != PROCESSES_RUNNING) // it may have had no process to hear it
         kill_group(run, run->state == PROCESSES_KILLED ? SIGKILL : SIGTERM);
     if (run->state == PROCESSES_KILLED)
-        memcpy(run->frame.reason, done->reason.text, sizeof run->frame.reason);
+        reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);
 }
 
 static const enum ledger_status STATUS_OF[] = {
@@ -338,13 +339,10 @@ static bool is_success(const struct processes_run *run, int32_t exit_code)
 
 // The shell says "not found" of a script that is there. Other codes than its own are those of what it did
 // run.
-static void explain_exit(const struct processes_run *run, struct frame *frame)
+static struct reason explain_exit(const struct processes_run *run, int32_t exit_code)
 {
-    struct reason reason;
-    bool is_of_shell = frame->exit_code == 2 || frame->exit_code == 126 || frame->exit_code == 127;
-    const char *flaw = is_of_shell ? run->flaw.text : "";
-    reason_set(&reason, "exit %d%s%s", (int)frame->exit_code, flaw[0] ? ": " : "", flaw);
-    memcpy(frame->reason, reason.text, sizeof frame->reason);
+    bool is_of_shell = exit_code == 2 || exit_code == 126 || exit_code == 127;
+    return reason_make(REASON_EXIT, exit_code, is_of_shell ? run->flaw.packed : "");
 }
 
 // What the end means. Once it was asked to stop, its exit code says nothing about its work any more.
@@ -356,16 +354,16 @@ static void judge(const struct processes_run *run, int status, struct frame *fra
     frame->status = good ? LEDGER_OK : STATUS_OF[run->cause];
     if (frame->reason[0])
         return; // it never began, and this says why
+    struct reason reason = {0};
     if (frame->status == LEDGER_TIMEOUT)
-        snprintf(frame->reason, sizeof frame->reason, "time limit%s",
-                 run->state == PROCESSES_KILLED ? "; it did not stop within the grace" : "");
+        reason = reason_make(run->state == PROCESSES_KILLED ? REASON_TIME_LIMIT_KILLED : REASON_TIME_LIMIT);
     else if (frame->status == LEDGER_LOST)
-        snprintf(frame->reason, sizeof frame->reason, "the agent was stopped");
+        reason = reason_make(REASON_AGENT_STOPPED);
     else if (frame->status == LEDGER_FAILED && frame->signal)
-        snprintf(frame->reason, sizeof frame->reason, "signal %d (%s)", frame->signal,
-                 strsignal(frame->signal));
+        reason = reason_make(REASON_SIGNAL, frame->signal, strsignal(frame->signal));
     else if (frame->status == LEDGER_FAILED)
-        explain_exit(run, frame);
+        reason = explain_exit(run, frame->exit_code);
+    reason_copy(frame->reason, sizeof frame->reason, reason.packed);
 }
 
 static uint64_t milliseconds(struct timeval time)
@@ -407,7 +405,7 @@ void processes_not_started(struct processes *processes, struct processes_run *ru
     run->frame.kind = FRAME_ENDED;
     run->frame.ended_ms = wall_ms;
     run->frame.status = STATUS_OF[run->cause];
-    memcpy(run->frame.reason, done->reason.text, sizeof run->frame.reason);
+    reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);
     cage_deinit(&run->cage, &processes->house);
     move(run, PROCESSES_ENDED);
     remove_live(processes, run);

@@ -18,6 +18,7 @@
 #include "node/io/file.h"
 #include "node/io/runner/exec/background.h"
 #include "proto/number_list.h"
+#include "proto/reason.h"
 
 enum {
     STACK_SIZE = 32 * 1024, // of the child until exec
@@ -280,20 +281,20 @@ static void explain_interpreter(const struct handover *handover, struct reason *
 {
     const char *command = handover->request->argv[0], *line = handover->first_line;
     int length = (int)strcspn(line, "\r\n");
+    char interpreter[sizeof handover->first_line];
+    snprintf(interpreter, sizeof interpreter, "%.*s", length, line);
     if (handover->error == ENOEXEC && strncmp(line, "\177ELF", 4) == 0)
-        reason_set(ret_reason, "exec: made for another kind of processor: %s", command);
+        *ret_reason = reason_make(REASON_EXEC_OTHER_PROCESSOR, command);
     else if (handover->error == ENOEXEC && strncmp(line, "#!", 2) != 0)
-        reason_set(ret_reason, "exec: a script needs a first line like #!/bin/sh: %s", command);
+        *ret_reason = reason_make(REASON_EXEC_NO_SHEBANG, command);
     else if (handover->error == ENOEXEC)
-        reason_set(ret_reason, "exec: its first line names no program to run it: %s", command);
+        *ret_reason = reason_make(REASON_EXEC_EMPTY_SHEBANG, command);
     else if (strncmp(line, "#!", 2) != 0)
-        reason_set(ret_reason, "exec: made for another system, its loader is not here: %s", command);
+        *ret_reason = reason_make(REASON_EXEC_LOADER_MISSING, command);
     else if (line[length] == '\r')
-        reason_set(ret_reason, "exec: lines end as on Windows, so there is no interpreter \"%.*s\\r\": %s",
-                   length - 2, line + 2, command);
+        *ret_reason = reason_make(REASON_EXEC_CRLF, interpreter + 2, command);
     else
-        reason_set(ret_reason, "exec: its interpreter is not here: \"%.*s\": %s", length - 2, line + 2,
-                   command);
+        *ret_reason = reason_make(REASON_EXEC_INTERPRETER_MISSING, interpreter + 2, command);
 }
 
 static void explain(const struct handover *handover, struct reason *ret_reason)
@@ -304,57 +305,55 @@ static void explain(const struct handover *handover, struct reason *ret_reason)
     const char *directory = request->directory ? request->directory : request->account->home;
     if (!handover->has_failed) {
         if (handover->stage == STAGE_DIRECTORY)
-            reason_set(ret_reason, "its directory does not answer: %s", directory);
+            *ret_reason = reason_make(REASON_DIRECTORY_HANGS, directory);
         else
-            reason_set(ret_reason, "its command does not answer: %s", command);
+            *ret_reason = reason_make(REASON_COMMAND_HANGS, command);
         return;
     }
     switch (handover->stage) {
     case STAGE_REHEARSED:
-        ret_reason->text[0] = '\0';
+        ret_reason->packed[0] = '\0';
         break;
     case STAGE_INTERPRETER:
         explain_interpreter(handover, ret_reason);
         break;
     case STAGE_EXEC:
         if (handover->error == ENOENT || handover->error == ENOTDIR)
-            reason_set(ret_reason, "exec: not found: %s", command);
+            *ret_reason = reason_make(REASON_EXEC_NOT_FOUND, command);
         else if (handover->error == EACCES || handover->error == ENOEXEC)
-            reason_set(ret_reason, "exec: not executable: %s", command);
+            *ret_reason = reason_make(REASON_EXEC_NOT_EXECUTABLE, command);
         else
-            reason_set(ret_reason, "exec: %s: %s", error, command);
+            *ret_reason = reason_make(REASON_EXEC_ERROR, error, command);
         break;
     case STAGE_HOME:
-        reason_set(ret_reason, "home: %s: %s; make it, or give the job a directory", error, handover->home);
+        *ret_reason = reason_make(REASON_HOME_ERROR, error, handover->home);
         break;
     case STAGE_DIRECTORY:
-        reason_set(ret_reason, "directory: %s: %s", error, directory);
+        *ret_reason = reason_make(REASON_DIRECTORY_ERROR, error, directory);
         break;
     case STAGE_CGROUP:
-        reason_set(ret_reason, "cgroup: %s: %s", error, request->limits.cgroup.path);
+        *ret_reason = reason_make(REASON_CGROUP_ERROR, error, request->limits.cgroup.path);
         break;
     case STAGE_CPUS:
-        reason_set(ret_reason, "cpus: this machine offers none of %s", request->limits.cpus);
+        *ret_reason = reason_make(REASON_CPUS_UNAVAILABLE, request->limits.cpus);
         break;
     case STAGE_USER:
-        reason_set(ret_reason, "user: %s: %s", error, request->account->name);
+        *ret_reason = reason_make(REASON_USER_ERROR, error, request->account->name);
         break;
     case STAGE_INPUT:
-        reason_set(ret_reason, "stdin: %s", error);
+        *ret_reason = reason_make(REASON_STDIN_ERROR, error);
         break;
     default:
-        reason_set(ret_reason, "start: %s", error);
+        *ret_reason = reason_make(REASON_START_ERROR, error);
     }
 }
 
-static void explain_flaw(const struct handover *handover, struct reason *ret_reason)
+static struct reason explain_flaw(const struct handover *handover)
 {
     const struct flaw_subject *subject = &handover->request->subject;
-    char text[FLAW_TEXT_ROOM] = "";
-    if (handover->request->is_rehearsal ? flaw_is_fatal(subject, &handover->flaw)
-                                        : flaw_is_of_script(&handover->flaw))
-        flaw_explain(subject, &handover->flaw, text);
-    reason_set(ret_reason, "%s", text);
+    bool is_relevant = handover->request->is_rehearsal ? flaw_is_fatal(subject, &handover->flaw)
+                                                       : flaw_is_of_script(&handover->flaw);
+    return is_relevant ? flaw_explain(subject, &handover->flaw) : (struct reason){0};
 }
 
 // What the child could not do with system calls alone.
@@ -452,7 +451,7 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
             continue;
     }
     explain(&handover, &ret_words->reason);
-    explain_flaw(&handover, &ret_words->flaw);
+    ret_words->flaw = explain_flaw(&handover);
     return !handover.has_failed;
 }
 
@@ -463,7 +462,7 @@ bool spawn_start(const struct spawn_request *request, struct spawn_process *ret_
     struct spawn_words words;
     pid_t pid = 0;
     if (!spawn_open_pipes(&pipes)) {
-        reason_set(ret_reason, "start: %s", strerror(errno));
+        *ret_reason = reason_make(REASON_START_ERROR, strerror(errno));
         return false;
     }
     bool is_started = spawn_exec(request, &pipes, &pid, &words);

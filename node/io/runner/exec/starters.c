@@ -10,6 +10,7 @@
 
 #include "node/io/clock.h"
 #include "node/io/worker.h"
+#include "proto/reason.h"
 
 enum { STACK_SIZE = 512 * 1024 }; // of which little is touched; sanitizers need the room
 
@@ -133,7 +134,7 @@ static void *serve(void *argument)
         if (is_wanted)
             start_command(item);
         else
-            reason_set(&item->done.reason, "it had not begun yet");
+            item->done.reason = reason_make(REASON_STOPPED_BEFORE_START);
         let_go(starters, &item->pipes, low);
         pthread_mutex_lock(&starters->worker.mutex);
         take_out(&starters->busy, item);

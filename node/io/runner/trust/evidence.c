@@ -1,4 +1,5 @@
 #include "node/io/runner/trust/evidence.h"
+#include "proto/reason.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -84,7 +85,7 @@ static int open_nodes(struct evidence *evidence, int directory)
 static bool is_open(int r, const char *name, struct reason *ret_reason)
 {
     if (r != 0)
-        reason_set(ret_reason, "runner/%s: %s", name, strerror(-r));
+        *ret_reason = reason_make(REASON_STATE_FILE_ERROR, name, strerror(-r));
     return r == 0;
 }
 
@@ -94,7 +95,7 @@ static bool open_logs(struct evidence *evidence, int directory, struct reason *r
     if (!is_open(r, "authority", ret_reason))
         return false;
     if (!evidence->authority.genesis_envelope.size) {
-        reason_set(ret_reason, "runner/authority does not begin with the genesis of this fleet");
+        *ret_reason = reason_make(REASON_AUTHORITY_OTHER_FLEET);
         return false;
     }
     // A revocation may have come before a crash kept its consequences from the floors.
@@ -110,10 +111,9 @@ bool evidence_open(struct evidence *evidence, int runner_directory, struct reaso
     directory_init(&evidence->others);
     int r = pin_load(runner_directory, &evidence->pin);
     if (r == -ENOENT)
-        reason_set(ret_reason, "runner/pin is missing, so no node lives here: katydid init makes a fleet, "
-                               "katydid join enters one");
+        *ret_reason = reason_make(REASON_NODE_NOT_SET_UP);
     else if (r != 0)
-        reason_set(ret_reason, "runner/pin: %s", r == -EBADMSG ? "damaged" : strerror(-r));
+        *ret_reason = reason_make(REASON_STATE_FILE_ERROR, "pin", r == -EBADMSG ? "damaged" : strerror(-r));
     evidence->self = node_id_of(&evidence->pin.node_key);
     if (r == 0 && open_logs(evidence, runner_directory, ret_reason))
         return true;

@@ -5,6 +5,7 @@
 #include "node/core/ledger/occurrence.h"
 #include "node/core/ledger/row.h"
 #include "node/io/runner/trust/evidence.h"
+#include "proto/reason.h"
 
 enum { OTHER_RECORD_COUNT_MAX = 16384 };
 
@@ -19,7 +20,7 @@ struct feeding { // of one record
 static int refuse(struct feeding *feeding, const char *why)
 {
     feeding->answer.ok = false;
-    reason_set(&feeding->answer.reason, "%s", why);
+    feeding->answer.reason = reason_make(REASON_RECORD_REFUSED, why);
     return 0;
 }
 
@@ -272,7 +273,7 @@ int evidence_feed(struct evidence *evidence, struct bytes bytes, struct evidence
     int r = malformed ? refuse(&feeding, envelope_outcome_text(malformed)) : feed(&feeding);
     if (r != 0) {
         feeding.answer.ok = false;
-        reason_set(&feeding.answer.reason, "cannot be written: %s", strerror(-r));
+        feeding.answer.reason = reason_make(REASON_RECORD_NOT_WRITTEN, strerror(-r));
     }
     arena_deinit(&feeding.arena);
     *ret_answer = feeding.answer;
@@ -339,7 +340,7 @@ void evidence_show(struct evidence *evidence, const struct frame *frame, struct 
     const char *why_not = judge(evidence, frame, &end);
     *ret_answer = (struct evidence_answer){.record = frame->cause, .ok = !why_not};
     if (why_not)
-        reason_set(&ret_answer->reason, "%s", why_not);
+        ret_answer->reason = reason_make(REASON_RECORD_REFUSED, why_not);
     else
         shown_add_end(&evidence->shown, &frame->cause, frame->place, &end);
 }

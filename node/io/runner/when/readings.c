@@ -6,6 +6,7 @@
 
 #include "node/io/clock.h"
 #include "node/io/worker.h"
+#include "proto/reason.h"
 
 enum {
     ENTRY_COUNT = 32,
@@ -101,7 +102,7 @@ static int judge(struct readings *readings, const struct conditions_item *item, 
     const struct entry *entry = refresh(readings, item, now_ms);
     if (entry && !entry->is_out)
         return sensors_judge(item, &entry->reading, ret_reason);
-    reason_set(ret_reason, "the sensor for %s does not answer", conditions_keys[item->kind - 1]);
+    *ret_reason = reason_make(REASON_SENSOR_TIMEOUT, conditions_keys[item->kind - 1]);
     return entry && now_ms < entry->at_ms + READINGS_SILENT_MS ? READINGS_LOOKING : SENSORS_NOT_NOW;
 }
 

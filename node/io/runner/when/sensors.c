@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "node/io/file.h"
+#include "proto/reason.h"
 
 enum {
     TEXT_ROOM = 256,
@@ -127,7 +128,7 @@ static void read_power(int root, enum conditions_kind kind, struct sensors_readi
     visit_entries(root, "sys/class/power_supply", "*", add_supply, &power);
     bool rests = !power.line_count && power.resting_count && !power.is_discharging;
     reading->is_met = power.is_fed || !power.battery_count || rests;
-    reason_set(&reading->why, "on battery, needs mains");
+    reading->why = reason_make(REASON_ON_BATTERY);
     if (faccessat(root, "sys/class", F_OK, 0) != 0)
         reading->missing = "/sys";
     else if (power.level_count && power.sized_count == power.level_count)
@@ -192,14 +193,14 @@ static bool is_up(int root, const char *name, struct reason *ret_why)
 {
     int link = open_link(root, name);
     if (link < 0) {
-        reason_set(ret_why, "there is no link %s", name);
+        *ret_why = reason_make(REASON_LINK_MISSING, name);
         return false;
     }
     bool is =
         says(link, "operstate", "up") || (says(link, "operstate", "unknown") && says(link, "carrier", "1"));
     close(link);
     if (!is)
-        reason_set(ret_why, "link %s is down", name);
+        *ret_why = reason_make(REASON_LINK_DOWN, name);
     return is;
 }
 
@@ -266,7 +267,7 @@ static struct route best_route(int root, const struct family *family)
 // `metering`: by whose word links are metered; NULL: that does not matter.
 static void read_way_out(int root, const struct sensors_machine *metering, struct sensors_reading *reading)
 {
-    reason_set(&reading->why, "there is no default route");
+    reading->why = reason_make(REASON_NO_DEFAULT_ROUTE);
     if (faccessat(root, FAMILIES[0].path, R_OK, 0) != 0)
         reading->missing = "/proc/net/route";
     for (size_t i = 0; i < COUNT_OF(FAMILIES); i++) {
@@ -274,7 +275,7 @@ static void read_way_out(int root, const struct sensors_machine *metering, struc
         if (!route.link[0])
             continue;
         if (metering && is_metered(root, metering, route.link)) {
-            reason_set(&reading->why, "link %s is metered", route.link);
+            reading->why = reason_make(REASON_LINK_METERED, route.link);
             reading->is_met = false;
             return;
         }
@@ -336,8 +337,8 @@ static int judge_limit(const struct conditions_item *item, int64_t centi, struct
     const char *unit = WORDS[item->kind].unit;
     conditions_print_centi(centi, is);
     conditions_print_centi(item->limit_centi, needed);
-    reason_set(ret_reason, "%s at %s%s, needs %s%s%s", WORDS[item->kind].name, is, unit,
-               wants_less ? "below " : "", needed, unit);
+    *ret_reason = reason_make(wants_less ? REASON_SENSOR_TOO_HIGH : REASON_SENSOR_TOO_LOW,
+                              WORDS[item->kind].name, is, unit, needed);
     return SENSORS_NOT_NOW;
 }
 
@@ -345,9 +346,7 @@ int sensors_judge(const struct conditions_item *item, const struct sensors_readi
                   struct reason *ret_reason)
 {
     if (reading->missing) {
-        reason_set(ret_reason,
-                   "when %s: this machine has no %s; drop the condition, or run the job elsewhere",
-                   conditions_keys[item->kind - 1], reading->missing);
+        *ret_reason = reason_make(REASON_SENSOR_MISSING, conditions_keys[item->kind - 1], reading->missing);
         return SENSORS_MISSING;
     }
     if (reading->is_met)

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "node/io/clock.h"
+#include "proto/reason.h"
 
 struct trials_item {
     struct run_id id;
@@ -75,8 +76,7 @@ void trials_tick(struct trials *trials, uint64_t now_ms)
             continue;
         }
         item->is_late = true;
-        reason_set(&item->failure, "the command of its condition did not end within %ds",
-                   TRIALS_LIMIT_MS / 1000);
+        item->failure = reason_make(REASON_CONDITION_TIMEOUT, TRIALS_LIMIT_MS);
         stop(item);
     }
 }
@@ -89,7 +89,7 @@ int trials_ask(struct trials *trials, const struct run_id *id, uint64_t now_ms, 
         return trials->count < TRIALS_COUNT_MAX ? TRIALS_UNKNOWN : TRIALS_OPEN;
     if (!is_over(item) && !item->is_late) // what hangs in the kernel may outlive its KILL
         return TRIALS_OPEN;
-    if (!item->failure.text[0]) {
+    if (!item->failure.packed[0]) {
         *item = trials->items[--trials->count];
         return 0;
     }
@@ -108,7 +108,7 @@ static void end(struct trials_item *item)
 
 static void end_unstarted(struct trials_item *item, const char *why)
 {
-    reason_set(&item->failure, "the command of its condition did not start: %s", why);
+    item->failure = reason_make(REASON_CONDITION_NOT_STARTED, why);
     end(item);
 }
 
@@ -121,7 +121,7 @@ void trials_begin(struct trials *trials, struct starters *starters, const struct
     if (spawn_open_silence(&pipes))
         item->starting = starters_add(starters, id, request, &pipes);
     else
-        end_unstarted(item, strerror(errno));
+        end_unstarted(item, reason_make(REASON_START_ERROR, strerror(errno)).packed);
 }
 
 bool trials_settle(struct trials *trials, const struct starters_done *done)
@@ -133,7 +133,7 @@ bool trials_settle(struct trials *trials, const struct starters_done *done)
     if (done->is_started)
         item->pid = done->pid;
     else
-        end_unstarted(item, done->reason.text);
+        end_unstarted(item, done->reason.packed);
     return true;
 }
 
@@ -152,9 +152,9 @@ bool trials_reap(struct trials *trials, pid_t pid)
     if (waitpid(pid, &status, 0) != pid)
         return true;
     if (!item->is_late && WIFSIGNALED(status))
-        reason_set(&item->failure, "the command of its condition died of signal %d", WTERMSIG(status));
+        item->failure = reason_make(REASON_CONDITION_SIGNAL, WTERMSIG(status));
     else if (!item->is_late && WEXITSTATUS(status))
-        reason_set(&item->failure, "the command of its condition exits with %d", WEXITSTATUS(status));
+        item->failure = reason_make(REASON_CONDITION_EXIT, WEXITSTATUS(status));
     end(item);
     return true;
 }
