@@ -1,6 +1,5 @@
 #include "node/io/runner/authorize/check.h"
 
-#include <stdarg.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -9,33 +8,6 @@
 #include "proto/reason.h"
 
 enum { RERUN_COUNT_MAX = 2 }; // attempts after a loss, beside the retries the definition asks for
-
-int check_deny_for(struct check *check, const char *reason)
-{
-    reason_copy(check->reason.packed, sizeof check->reason.packed, reason);
-    return CHECK_DENIED;
-}
-
-int check_need(struct check *check, const struct hash *record)
-{
-    check->needed = *record;
-    return CHECK_NEED;
-}
-
-bool check_is_order(const struct check *check)
-{
-    return check->start->trigger == FRAME_TRIGGER_ORDER;
-}
-
-bool check_is_backfill(const struct check *check)
-{
-    return check->start->cause == FRAME_BACKFILL;
-}
-
-uint32_t check_part_count(const struct check *check)
-{
-    return MAX_OF(check->definition.parts.count, 1U);
-}
 
 // --- what the rules look at --------------------------------------------------
 
@@ -113,16 +85,6 @@ static int rule_definition(struct check *check)
         if (definition->triggers[i].kind > DEFINITION_NEWS)
             return check_deny(check, REASON_TRIGGER_UNSUPPORTED);
     return 0;
-}
-
-int check_permission(struct check *check, enum reason_code code, const struct node_id *signer,
-                     const struct permission_request *request)
-{
-    // The correction comes from the network process, so it may only make it later.
-    int64_t wall_ms = MAX_OF(check->world->wall_ms, check_wall_ms(check));
-    enum permission permission =
-        permission_judge_at(&check->world->evidence->authority, signer, request, wall_ms);
-    return permission == PERMISSION_GRANTED ? 0 : check_deny(check, code, permission_text(permission));
 }
 
 static int judge_definition(struct check *check)

@@ -8,37 +8,6 @@
 #include "node/io/runner/authorize/check.h"
 #include "proto/reason.h"
 
-enum { GROWTH_ONE = 1000 };
-
-// How long the attempts before this one may have taken, with what was waited between them.
-static int64_t earlier_attempts_ms(const struct check *check)
-{
-    const struct definition *definition = &check->definition;
-    int64_t limit_ms =
-        definition->time_limit_ms ? (int64_t)definition->time_limit_ms : DEFINITION_TIME_LIMIT_MS_DEFAULT;
-    int64_t grace_ms = definition->grace_ms ? (int64_t)definition->grace_ms : DEFINITION_GRACE_MS_DEFAULT;
-    int64_t delay_ms = (int64_t)definition->retry_delay_ms, sum_ms = 0;
-    for (unsigned attempt = 1; attempt < check->start->attempt && sum_ms < SEEN_AGE_MS; attempt++) {
-        sum_ms += MIN_OF(limit_ms, CHECK_DAY_MS * 8) + MIN_OF(grace_ms, CHECK_DAY_MS) +
-                  MIN_OF(delay_ms, CHECK_DAY_MS * 8) +
-                  MIN_OF((int64_t)definition->retry_jitter_ms, CHECK_DAY_MS);
-        if (definition->retry_is_linear)
-            delay_ms += (int64_t)definition->retry_delay_ms;
-        if (definition->retry_growth_milli > GROWTH_ONE && delay_ms < CHECK_DAY_MS * 8)
-            delay_ms = delay_ms * (int64_t)definition->retry_growth_milli / GROWTH_ONE;
-    }
-    return MIN_OF(sum_ms, SEEN_AGE_MS);
-}
-
-// What waiting adds: for a busy job or a slot up to a day, for the attempts before this one what they took.
-// A part has waited for those before it, within the same day.
-int64_t check_waiting_ms(const struct check *check)
-{
-    bool waited =
-        check->start->cause == FRAME_QUEUED || check->start->attempt > 1 || check->definition.parts.kind;
-    return (waited ? CHECK_DAY_MS : 0) + earlier_attempts_ms(check);
-}
-
 // By how much a start may be later than due though nothing is in its way.
 static int64_t starts_later_ms(const struct definition *definition)
 {
@@ -70,11 +39,6 @@ uint64_t check_paid_ns(const struct check *check, const struct definition_trigge
 {
     return pace_paid_ns(check->world->pace, &check->job_hash, check->start->trigger, check_period_ns(trigger),
                         check->world->boottime_ns);
-}
-
-int64_t check_wall_ms(const struct check *check)
-{
-    return check->world->wall_ms + check->start->clock_offset_ms;
 }
 
 // The network process says that our clock is wrong: then nothing may start that goes by it, and an interval
@@ -143,16 +107,6 @@ static int judge_past(struct check *check, const struct due *due)
     return judge_meant(check, LIMIT_ORDER_MS_MAX);
 }
 
-const struct zone *check_zone(struct check *check)
-{
-    const struct zone *zone = zone_files_zone(check->world->zones, check->definition.zone);
-    if (!zone && !due_needs_zone(&check->definition))
-        return zone_utc();
-    if (!zone)
-        check_deny(check, REASON_ZONE_NOT_LOADED, check->definition.zone);
-    return zone;
-}
-
 static int judge_trigger(struct check *check)
 {
     const struct definition *definition = &check->definition;
@@ -182,20 +136,6 @@ static int judge_order(struct check *check)
     if (order->from_ms)
         return check_deny(check, REASON_REQUEST_IS_BACKFILL);
     return judge_meant(check, 0);
-}
-
-void check_part_series(struct check *check)
-{
-    uint64_t part;
-    memcpy(&part, check->start->cause_record.b, sizeof part);
-    check->key.series = (check->key.series ^ part) | 1;
-}
-
-bool check_has_other_cause(const struct check *check)
-{
-    enum frame_cause cause = check->start->cause;
-    return cause == FRAME_ORDERED || cause == FRAME_EVENT || cause == FRAME_UPSTREAM || cause == FRAME_BOOT ||
-           cause == FRAME_MEMBER || cause == FRAME_FILE || !hash_is_zero(&check->start->cause_record);
 }
 
 int check_due(struct check *check)
