@@ -24,6 +24,7 @@
 #include "node/cli/job/zone_file.h"
 #include "node/cli/output/print.h"
 #include "proto/name.h"
+#include "proto/text.h"
 
 enum { NOTES_SHOWN_MAX = 20 };
 
@@ -194,7 +195,7 @@ static int find_owner(struct task *task, enum crontab_place_kind place, bool is_
     if (!is_parts && (place == CRONTAB_PLACE_OF_SYSTEM || names_users(task, is_folder)))
         return user ? print_usage("--user goes with a crontab that names no users; the lines of this one do")
                     : COMMAND_DONE;
-    if (!user && is_folder && !(is_parts && wording_begins(path, "/etc/cron.")))
+    if (!user && is_folder && !(is_parts && text_starts_with(path, "/etc/cron.")))
         return print_usage("say whose files these are: --user NAME%s",
                            is_parts ? ""
                                     : ", or --user-field if they are root's and their lines name the user");

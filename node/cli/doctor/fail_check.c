@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "node/cli/agent/last_run.h"
-#include "node/cli/job/wording.h"
 #include "node/core/ledger/streak.h"
 #include "node/io/clock.h"
 #include "proto/reason.h"
+#include "proto/text.h"
 
 enum { READ_MS = 5000 }; // for the last line of a log
 
@@ -65,7 +65,7 @@ static struct print_text describe_where(const struct chart *chart, const struct 
 {
     const char *node = failures->newest->node, *also = NULL, *well = NULL;
     // The others had other work to do, so that they went well says nothing of nodes.
-    if (wording_begins(failures->newest->part_text, "shard"))
+    if (text_starts_with(failures->newest->part_text, "shard"))
         return print_format(" in %s%s%s", failures->newest->part_text, node[0] ? " on " : "", node);
     for (const struct control_run *row = chart->rows; node[0] && row < chart->rows + chart->row_count;
          row++) {
@@ -112,7 +112,7 @@ static const char *gloss(const struct control_run *row)
 
 static struct print_text describe_how(const struct control_run *row)
 {
-    if (row->status == LEDGER_TIMEOUT && wording_begins(row->reason, "time limit"))
+    if (row->status == LEDGER_TIMEOUT && text_starts_with(row->reason, "time limit"))
         return print_format("it hit its time limit after %s",
                             print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text);
     const char *status =

@@ -4,10 +4,10 @@
 
 #include "crdt/stamp.h"
 #include "node/cli/doctor/host_check.h"
-#include "node/cli/job/wording.h"
 #include "node/core/job/jobs.h"
 #include "node/core/ledger/streak.h"
 #include "proto/reason.h"
+#include "proto/text.h"
 
 // ---- what holds it now ----
 
@@ -16,7 +16,7 @@ bool fire_check_is_stuck(const struct chart *chart)
     if (chart->is_paused)
         return reason_code(chart->problem) == REASON_SELF_PAUSED;
     return chart->blocker || chart->missing ||
-           (chart->problem[0] && !wording_begins(chart->problem, "blackout"));
+           (chart->problem[0] && !text_starts_with(chart->problem, "blackout"));
 }
 
 // More came than it may run for (node/core/trigger); for the rest it fires.
@@ -37,7 +37,7 @@ static void advise_problem(struct checkup *checkup, const struct chart *chart)
         is_of_members |= strstr(problem, OF_MEMBERS[i]) != NULL;
     if (reason_code(problem) == REASON_SELF_PAUSED)
         report_command(&checkup->report, "katydid resume %s", chart->name);
-    else if (wording_begins(problem, "blackout"))
+    else if (text_starts_with(problem, "blackout"))
         report_command(&checkup->report, "katydid next %s", chart->name);
     else if (is_overrun(problem))
         report_command(&checkup->report, "katydid runs %s", chart->name);
@@ -126,12 +126,12 @@ static enum hindrance hindrance_of(const struct control_run *row)
     if (row->status == LEDGER_DENIED || row->status == LEDGER_BLOCKED)
         return row->status == LEDGER_DENIED ? DENIED : BLOCKED;
     if (row->status == LEDGER_MISSED)
-        return wording_begins(row->reason, "no node was there") ? ALL_OFF : MISSED;
-    if (wording_begins(row->reason, "busy"))
+        return text_starts_with(row->reason, "no node was there") ? ALL_OFF : MISSED;
+    if (text_starts_with(row->reason, "busy"))
         return BUSY;
-    return wording_begins(row->reason, "paused")     ? PAUSED
-           : wording_begins(row->reason, "blackout") ? BLACKOUT
-                                                     : SKIPPED;
+    return text_starts_with(row->reason, "paused")     ? PAUSED
+           : text_starts_with(row->reason, "blackout") ? BLACKOUT
+                                                       : SKIPPED;
 }
 
 struct tally { // of due times with one hindrance
@@ -204,7 +204,7 @@ static bool is_told(const struct chart *chart, enum hindrance hindrance)
     if (hindrance == PAUSED)
         return chart->is_paused;
     if (hindrance == BLACKOUT)
-        return wording_begins(chart->problem, "blackout");
+        return text_starts_with(chart->problem, "blackout");
     return (hindrance == DENIED || hindrance == BLOCKED) && chart->problem[0] && fire_check_is_stuck(chart);
 }
 

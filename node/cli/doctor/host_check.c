@@ -13,6 +13,7 @@
 #include "node/cli/agent/option.h"
 #include "node/cli/job/wording.h"
 #include "node/io/file.h"
+#include "proto/text.h"
 
 enum {
     ROOM_BYTES_MIN = 256 * 1024 * 1024, // as much as a node ever stores; of a small disk a twentieth will do
@@ -89,7 +90,7 @@ static const char *read_proc(struct checkup *checkup, long pid, const char *file
 static bool is_stopped_like(struct checkup *checkup, long pid, const char *name)
 {
     const char *state = strrchr(read_proc(checkup, pid, "stat"), ')');
-    return state && wording_begins(state, ") T") &&
+    return state && text_starts_with(state, ") T") &&
            strncmp(read_proc(checkup, pid, "comm"), name, strcspn(name, "\n")) == 0;
 }
 

@@ -8,6 +8,7 @@
 #include "node/cli/output/document.h"
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/wrap.h"
+#include "proto/text.h"
 
 enum {
     WIDTH = 80, // in a pipe too: this is what gets pasted into a mail
@@ -52,7 +53,7 @@ void report_command(struct report *report, const char *format, ...)
     assert(report->count && !report->entries[report->count - 1].command);
     struct report_entry *entry = &report->entries[report->count - 1];
     entry->text = without_advice(&report->arena, entry->text, command);
-    if (report->directory && !entry->on[0] && wording_begins(command, "katydid "))
+    if (report->directory && !entry->on[0] && text_starts_with(command, "katydid "))
         entry->command = wording_format(&report->arena, "%s --dir %s", command,
                                         wording_quote(&report->arena, report->directory));
     else

@@ -15,6 +15,7 @@
 #include "node/core/calendar/due.h"
 #include "node/io/clock.h"
 #include "proto/name.h"
+#include "proto/text.h"
 
 #define ANCHOR_MS 1672531200000LL // 2023-01-01; not now, so that a second import says the same
 
@@ -133,7 +134,8 @@ bool carried_set_variable(struct carried_job *job, const char *name, const char 
 {
     struct definition *definition = &job->definition;
     size_t at = variable_index(definition, name);
-    if (at == LIMIT_ENVIRONMENT_COUNT_MAX || !*name || strchr(name, '=') || wording_begins(name, "KATYDID_"))
+    if (at == LIMIT_ENVIRONMENT_COUNT_MAX || !*name || strchr(name, '=') ||
+        text_starts_with(name, "KATYDID_"))
         return false;
     struct definition_pair *pairs =
         longer(job->arena, definition->environment, definition->environment_count, sizeof *pairs);

@@ -6,6 +6,7 @@
 #include "node/cli/job/job_file.h"
 #include "node/cli/job/wording.h"
 #include "node/core/calendar/shorthand.h"
+#include "proto/text.h"
 
 enum {
     BACKOFF_COUNT_DEFAULT = 6,
@@ -102,7 +103,7 @@ static const char *set_schedule(struct carried_job *job, const struct job_file_n
     struct trigger_error error;
     const char *text = text_of(spec, "schedule", "");
     job->definition.zone = text_of(spec, "timeZone", job->machine->zone);
-    if (wording_begins(text, "TZ=") || wording_begins(text, "CRON_TZ=")) {
+    if (text_starts_with(text, "TZ=") || text_starts_with(text, "CRON_TZ=")) {
         text = strchr(text, '=') + 1;
         job->definition.zone = wording_trim(job->arena, text, strcspn(text, " "));
         text += strcspn(text, " ");
@@ -149,12 +150,12 @@ static const char *expand(struct carried_job *job, const char *text)
 {
     struct buffer out = {0};
     while (*text && out.size <= LIMIT_DEFINITION_SIZE_MAX) {
-        size_t size = wording_begins(text, "$(") ? strcspn(text + 2, ")") : 0;
+        size_t size = text_starts_with(text, "$(") ? strcspn(text + 2, ")") : 0;
         const char *value = size && text[2 + size]
                                 ? carried_find_variable(job, wording_trim(job->arena, text + 2, size))
                                 : NULL;
         buffer_add(&out, value ? value : text, value ? strlen(value) : 1);
-        text += value ? size + 3 : wording_begins(text, "$$") ? 2 : 1;
+        text += value ? size + 3 : text_starts_with(text, "$$") ? 2 : 1;
     }
     return wording_of(job->arena, &out);
 }
@@ -310,7 +311,7 @@ const char *cronjob_import(struct carried *carried, const char *path, const char
         return wording_format(&carried->arena, "%s: %s", path, why);
     for (size_t number = 1, before = 0; *text; number++) {
         const char *line = wording_take_line(&carried->arena, &text);
-        bool is_border = wording_begins(line, "---") && strchr(" \t", line[3]);
+        bool is_border = text_starts_with(line, "---") && strchr(" \t", line[3]);
         buffer_add_text(&document, is_border ? "" : line);
         buffer_add_text(&document, "\n");
         if (!is_border && *text)

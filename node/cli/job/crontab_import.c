@@ -14,6 +14,7 @@
 #include "node/core/calendar/trigger_error.h"
 #include "node/io/clock.h"
 #include "proto/name.h"
+#include "proto/text.h"
 
 enum {
     LINE_SHOWN_MAX = 500, // of a line, in bytes
@@ -105,7 +106,7 @@ static const char *hint_of(const struct reading *reading, const char *program)
                               reading->item->expression + 1, file);
     if (user || wording_is_among(file, "crontab -"))
         return wording_format(arena, "%s.%s", user ? wording_name(arena, user, false) : "etc", program);
-    return wording_begins(program, file) ? program : wording_format(arena, "%s-%s", file, program);
+    return text_starts_with(program, file) ? program : wording_format(arena, "%s-%s", file, program);
 }
 
 // ---- jobs ----

@@ -7,6 +7,7 @@
 
 #include "node/cli/job/unit_value.h"
 #include "node/cli/job/wording.h"
+#include "proto/text.h"
 
 #define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
 
@@ -71,10 +72,10 @@ static void add_joined(const struct script *script, struct line *line, const cha
     struct buffer known = {0};
     const char *before = ""; // for the shell, up to the last variable that is not known
     while (*word && known.size + strlen(before) <= LIMIT_DEFINITION_SIZE_MAX) { // else it is refused
-        size_t size = wording_begins(word, "${") ? strcspn(word + 2, "}") : 0;
+        size_t size = text_starts_with(word, "${") ? strcspn(word + 2, "}") : 0;
         if (!size || !word[2 + size] || !is_name(word + 2, size)) {
             buffer_add_u8(&known, (uint8_t)*word);
-            word += wording_begins(word, "$$") ? 2 : 1;
+            word += text_starts_with(word, "$$") ? 2 : 1;
             continue;
         }
         const char *name = wording_trim(arena, word + 2, size), *value = find_variable(script, name);
@@ -105,7 +106,7 @@ static void add_argument(const struct script *script, struct line *line, const c
 static bool take_alone(const char **text, const char *word)
 {
     const char *start = *text + strspn(*text, " \t");
-    if (!wording_begins(start, word) || !strchr(" \t", start[strlen(word)]))
+    if (!text_starts_with(start, word) || !strchr(" \t", start[strlen(word)]))
         return false;
     *text = start + strlen(word);
     return true;

@@ -4,6 +4,7 @@
 
 #include "node/cli/job/unit_value.h"
 #include "node/cli/job/wording.h"
+#include "proto/text.h"
 
 // The characters of a pattern keep their meaning, all others lose theirs.
 static const char *quote_pattern(struct arena *arena, const char *pattern)
@@ -48,7 +49,7 @@ const char *unit_condition_line(struct unit_file *unit, const char *kind)
     const char *all = NULL, *any = NULL;
     for (struct unit_file_setting *setting = unit->settings; setting; setting = setting->next) {
         const char *value = unit_file_expand(unit, setting->value);
-        if (!wording_begins(setting->key, kind) || setting->is_used || !value)
+        if (!text_starts_with(setting->key, kind) || setting->is_used || !value)
             continue;
         bool is_any = *value == '|', is_negated = value[is_any] == '!';
         const char *test = test_of(arena, setting->key + strlen(kind), value + is_any + is_negated);

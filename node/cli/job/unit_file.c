@@ -12,6 +12,7 @@
 #include "node/cli/job/unit_value.h"
 #include "node/cli/job/wording.h"
 #include "node/core/calendar/ascii.h"
+#include "proto/text.h"
 
 enum { LINE_COUNT_MAX = 2000 }; // that say something; the longest of Debian have a hundred
 
@@ -100,7 +101,7 @@ static bool is_timing(const struct unit_file_setting *setting)
 {
     return strcmp(setting->section, "Timer") == 0 &&
            (strcmp(setting->key, "OnCalendar") == 0 ||
-            (wording_begins(setting->key, "On") && wording_ends(setting->key, "Sec")));
+            (text_starts_with(setting->key, "On") && wording_ends(setting->key, "Sec")));
 }
 
 // An empty value takes back what its key said before; of times, conditions and asserts what all of their kind
@@ -111,8 +112,8 @@ static bool takes_back(const struct unit_file_setting *empty, const struct unit_
                          "Wants Requires Requisite BindsTo Conflicts OnFailure OnSuccess After Before"))
         return false;
     return strcmp(empty->key, earlier->key) == 0 || (is_timing(empty) && is_timing(earlier)) ||
-           (wording_begins(empty->key, "Condition") && wording_begins(earlier->key, "Condition")) ||
-           (wording_begins(empty->key, "Assert") && wording_begins(earlier->key, "Assert"));
+           (text_starts_with(empty->key, "Condition") && text_starts_with(earlier->key, "Condition")) ||
+           (text_starts_with(empty->key, "Assert") && text_starts_with(earlier->key, "Assert"));
 }
 
 // Sections of other types of units say nothing, and [Install] only to `systemctl enable`.
@@ -177,7 +178,7 @@ static const char *read_file(struct unit_file *unit, const char *path)
     const char *text, *section = "", *why = wording_read_file(arena, path, &text);
     if (why)
         return wording_format(arena, "%s: %s", path, why);
-    text += wording_begins(text, "\xef\xbb\xbf") ? 3 : 0;
+    text += text_starts_with(text, "\xef\xbb\xbf") ? 3 : 0;
     for (size_t count = 0; *text; count++) {
         const char *line = take_line(arena, &text);
         if (count == LINE_COUNT_MAX)
@@ -301,7 +302,7 @@ static const char *unescape(struct arena *arena, const char *text)
 {
     char *out = arena_take(arena, strlen(text) + 1, 1), *end = out;
     for (unsigned byte; *text; text++) {
-        bool is_code = wording_begins(text, "\\x") && strspn(text + 2, "0123456789abcdefABCDEF") >= 2 &&
+        bool is_code = text_starts_with(text, "\\x") && strspn(text + 2, "0123456789abcdefABCDEF") >= 2 &&
                        sscanf(text + 2, "%2x", &byte) == 1;
         *end++ = is_code ? (char)byte : *text == '-' ? '/' : *text;
         text += is_code ? 3 : 0;
@@ -371,7 +372,7 @@ const char *unit_file_expand(const struct unit_file *unit, const char *text)
     for (; *text; text++) {
         if (*text != '%' || !(ascii_is_letter(text[1]) || ascii_is_digit(text[1]))) {
             buffer_add_u8(&out, (uint8_t)*text);
-            text += wording_begins(text, "%%");
+            text += text_starts_with(text, "%%");
             continue;
         }
         const char *value = specify(unit, *++text);

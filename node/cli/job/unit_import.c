@@ -11,6 +11,7 @@
 #include "node/cli/job/unit_service.h"
 #include "node/cli/job/unit_timer.h"
 #include "node/cli/job/wording.h"
+#include "proto/text.h"
 
 struct timer {
     const char *name;
@@ -45,9 +46,9 @@ static void note_link(void *context, const char *path)
     struct search *search = context;
     struct timer *timer = get_timer(search, strrchr(path, '/') + 1);
     timer->link = path;
-    timer->is_by_package |= wording_begins(path, "/usr/") || wording_begins(path, "/lib/") ||
-                            wording_begins(path, "/run/") ||
-                            (search->manager.user && wording_begins(path, "/etc/"));
+    timer->is_by_package |= text_starts_with(path, "/usr/") || text_starts_with(path, "/lib/") ||
+                            text_starts_with(path, "/run/") ||
+                            (search->manager.user && text_starts_with(path, "/etc/"));
 }
 
 static void choose_file(void *context, const char *path)

@@ -9,6 +9,7 @@
 #include "node/cli/job/unit_condition.h"
 #include "node/cli/job/unit_value.h"
 #include "node/cli/job/wording.h"
+#include "proto/text.h"
 
 enum { STOP_MS_DEFAULT = 90 * 1000 };
 
@@ -220,10 +221,11 @@ static bool changes_nothing(const struct unit_file_setting *setting)
         "RemainAfterElapse FixedRandomDelay IgnoreSIGPIPE";
     const char *key = setting->key;
     bool is_off_by_default =
-        wording_begins(key, "Private") || wording_begins(key, "Protect") || wording_begins(key, "Restrict") ||
+        text_starts_with(key, "Private") || text_starts_with(key, "Protect") ||
+        text_starts_with(key, "Restrict") ||
         wording_is_among(
             key, "Restart RemainAfterExit DynamicUser LockPersonality MemoryDenyWriteExecute WakeSystem");
-    return wording_is_among(key, FOR_SYSTEMD) || wording_begins(key, "X-") ||
+    return wording_is_among(key, FOR_SYSTEMD) || text_starts_with(key, "X-") ||
            (is_off_by_default && unit_value_is_off(setting->value));
 }
 

@@ -12,6 +12,7 @@
 #include "node/core/calendar/calendar.h"
 #include "node/core/calendar/cron.h"
 #include "node/io/clock.h"
+#include "proto/text.h"
 
 static const char PASSED[] = "every time it names has passed";
 
@@ -148,7 +149,7 @@ static const char *add_span(struct carried_job *job, const char *key, const char
     uint64_t span_ms;
     if (!text || !unit_value_span(text, &span_ms))
         return "that is no time span";
-    if (!wording_begins(key, "OnUnit"))
+    if (!text_starts_with(key, "OnUnit"))
         return carried_add_trigger(job,
                                    (struct definition_trigger){.kind = DEFINITION_BOOT, .delay_ms = span_ms});
     if (span_ms < LIMIT_PERIOD_MS_MIN)
@@ -173,7 +174,7 @@ static void add_times(struct carried_job *job, struct unit_file *timer)
     size_t count = 0, following_count = 0;
     for (const struct unit_file_setting *setting = timer->settings; setting; setting = setting->next) {
         count += is_time(setting->key);
-        following_count += is_time(setting->key) && wording_begins(setting->key, "OnUnit");
+        following_count += is_time(setting->key) && text_starts_with(setting->key, "OnUnit");
     }
     for (struct unit_file_setting *setting = timer->settings; setting; setting = setting->next) {
         if (!is_time(setting->key))
@@ -211,7 +212,7 @@ void unit_timer_set(struct carried_job *job, struct unit_file *timer)
     job->definition.catch_up_within_ms = is_persistent ? CARRIED_CATCH_UP_MS : 0;
     // A timer whose assertions fail is not started, and so nothing is due.
     for (struct unit_file_setting *setting = timer->settings; setting; setting = setting->next)
-        if (wording_begins(setting->key, "Assert"))
+        if (text_starts_with(setting->key, "Assert"))
             setting->key = wording_format(job->arena, "Condition%s", setting->key + strlen("Assert"));
     unit_condition_add(job, timer);
 }

@@ -92,11 +92,6 @@ const char *wording_take_line(struct arena *arena, const char **text)
     return arena_text(arena, bytes_of(line, size - (size && line[size - 1] == '\r')));
 }
 
-bool wording_begins(const char *text, const char *beginning)
-{
-    return strncmp(text, beginning, strlen(beginning)) == 0;
-}
-
 bool wording_ends(const char *text, const char *ending)
 {
     return strlen(text) >= strlen(ending) && strcmp(text + strlen(text) - strlen(ending), ending) == 0;

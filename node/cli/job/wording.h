@@ -25,7 +25,6 @@ char *wording_load(const char *path, struct buffer *text);
 // The next line without its end, LF or CRLF; *text moves behind it.
 const char *wording_take_line(struct arena *arena, const char **text);
 
-bool wording_begins(const char *text, const char *beginning);
 bool wording_ends(const char *text, const char *ending);
 bool wording_is_among(const char *word, const char *words); // `words` are cut by single blanks
 // Digits and nothing else, at most `most`.
