@@ -124,160 +124,71 @@ static const struct command_option BACKUP[] = {
 };
 
 static const struct command COMMANDS[] = {
-    {
-        .name = "init",
-        .arguments = {"", 0, 0},
-        .help = "create a fleet with this machine as its first node",
-        .example = "init --name nas --label role=storage",
-        COMMAND_OPTIONS(INIT),
-        .run = commands_init,
-    },
-    {
-        .name = "agent",
-        .arguments = {"", 0, 0},
-        .help = "run the node in the foreground, logging to standard error",
-        .example = "agent --listen 192.0.2.7:5289",
-        COMMAND_OPTIONS(AGENT),
-        .run = commands_agent,
-    },
-    {
-        .name = "service",
-        .arguments = {"install|remove|show [MANAGER]", 1, 2},
-        .help = "install, remove or show the system service for the agent",
-        .example = "service install",
-        .run = commands_service,
-        .details =
-            "The service starts the agent at boot. MANAGER is systemd, openrc or procd; by default it is "
-            "detected. Options for the agent go into KATYDID_OPTIONS in /etc/default/katydid.",
-    },
-    {
-        .name = "restart",
-        .arguments = {"[-- AGENT-OPTION...]", 0, 0},
+    COMMAND("init", commands_init, "", 0, 0, "create a fleet with this machine as its first node",
+            .example = "init --name nas --label role=storage", COMMAND_OPTIONS(INIT)),
+    COMMAND("agent", commands_agent, "", 0, 0, "run the node in the foreground, logging to standard error",
+            .example = "agent --listen 192.0.2.7:5289", COMMAND_OPTIONS(AGENT)),
+    COMMAND("service", commands_service, "install|remove|show [MANAGER]", 1, 2,
+            "install, remove or show the system service for the agent", .example = "service install",
+            .details =
+                "The service starts the agent at boot. MANAGER is systemd, openrc or procd; by default it is "
+                "detected. Options for the agent go into KATYDID_OPTIONS in /etc/default/katydid."),
+    COMMAND(
+        "restart", commands_restart, "[-- AGENT-OPTION...]", 0, 0,
+        "restart or upgrade the agent without stopping running jobs", .example = "restart",
         .takes_rest = true,
-        .help = "restart or upgrade the agent without stopping running jobs",
-        .example = "restart",
-        .run = commands_restart,
         .details =
             "The binary that runs this command replaces the running agent. Options after `--` replace all "
-            "of the agent's current options.",
-    },
-    {
-        .name = "invite",
-        .arguments = {"", 0, 0},
-        .help = "create a token that lets a new node join the fleet",
-        .example = "invite --label site=berlin | ssh gw-1 katydid join -",
-        COMMAND_OPTIONS(INVITE),
-        .run = commands_invite,
-    },
-    {
-        .name = "join",
-        .arguments = {"-|FILE", 1, 1},
-        .help = "join a fleet with an invite token",
-        .example = "join - --name gw-1",
-        COMMAND_OPTIONS(JOIN),
-        .run = commands_join,
-        .details = "Reads the token from FILE, or from standard input for -. Run this before you start the "
-                   "agent.",
-    },
-    {
-        .name = "status",
-        .arguments = {"", 0, 0},
-        .help = "show fleet health; exit with 1 if something needs attention",
-        .example = "status",
-        COMMAND_OPTIONS(STATUS),
-        .run = commands_status,
-    },
-    {
-        .name = "doctor",
-        .arguments = {"[JOB]", 0, 1},
-        .help = "diagnose late, missed or failed runs and suggest fixes",
-        .example = "doctor backup --since 7d",
-        COMMAND_OPTIONS(DOCTOR),
-        .run = commands_doctor,
-        .details =
-            "Also checks for incomplete logs, and checks the agent, disk, clocks, ports, versions and "
-            "time zones. It changes nothing. Findings marked ! need attention and make the command exit "
-            "with 1; findings marked - are resolved or intentional. Ports are tested from this machine.",
-    },
-    {
-        .name = "members",
-        .arguments = {"", 0, 0},
-        .help = "list the nodes of the fleet",
-        .example = "members --json",
-        COMMAND_OPTIONS(MEMBERS),
-        .run = commands_members,
-    },
-    {
-        .name = "rejoin",
-        .arguments = {"ADDRESS", 1, 1},
-        .help = "reconnect to the fleet through the address of any node",
-        .example = "rejoin 192.0.2.7",
-        .run = commands_rejoin,
-    },
-    {
-        .name = "drain",
-        .arguments = {"", 0, 0},
-        .help = "move this node's jobs to other nodes and accept no new work",
-        .example = "drain",
-        COMMAND_OPTIONS(DRAIN),
-        .run = commands_drain,
-        .details = "Waits until the node owns no jobs and its runs have finished.",
-    },
-    {
-        .name = "clock",
-        .arguments = {"[trust]", 0, 1},
-        .help = "show the accuracy of this node's clock, or trust it",
-        .example = "clock trust",
-        COMMAND_OPTIONS(CLOCK),
-        .run = commands_clock,
-        .details = "Use `clock trust` on a machine that has no time source but whose clock you know to be "
-                   "correct.",
-    },
-    {
-        .name = "leave",
-        .arguments = {"", 0, 0},
-        .help = "remove this node from the fleet for good and stop its agent",
-        .example = "leave --erase",
-        COMMAND_OPTIONS(LEAVE),
-        .run = commands_leave,
-    },
-    {
-        .name = "expel",
-        .arguments = {"NODE", 1, 1},
-        .help = "remove a lost or stolen node from the fleet for good",
-        .example = "expel gw-1",
-        COMMAND_OPTIONS(EXPEL),
-        .run = commands_expel,
-    },
-    {
-        .name = "label",
-        .arguments = {"NODE K=V|K-...", 2, LIMIT_LABEL_COUNT_MAX},
-        .help = "add or remove labels on a node",
-        .example = "label gw-1 site=berlin spare-",
-        .run = commands_label,
-        .details = "K=V sets a label and K- removes it.",
-    },
-    {
-        .name = "key",
-        .arguments = {"list|request NAME|grant FILE|revoke NAME", 1, 2},
-        .help = "list, request, grant or revoke operator keys",
+            "of the agent's current options."),
+    COMMAND("invite", commands_invite, "", 0, 0, "create a token that lets a new node join the fleet",
+            .example = "invite --label site=berlin | ssh gw-1 katydid join -", COMMAND_OPTIONS(INVITE)),
+    COMMAND("join", commands_join, "-|FILE", 1, 1, "join a fleet with an invite token",
+            .example = "join - --name gw-1", COMMAND_OPTIONS(JOIN),
+            .details =
+                "Reads the token from FILE, or from standard input for -. Run this before you start the "
+                "agent."),
+    COMMAND("status", commands_status, "", 0, 0,
+            "show fleet health; exit with 1 if something needs attention", .example = "status",
+            COMMAND_OPTIONS(STATUS)),
+    COMMAND("doctor", commands_doctor, "[JOB]", 0, 1,
+            "diagnose late, missed or failed runs and suggest fixes", .example = "doctor backup --since 7d",
+            COMMAND_OPTIONS(DOCTOR),
+            .details =
+                "Also checks for incomplete logs, and checks the agent, disk, clocks, ports, versions and "
+                "time zones. It changes nothing. Findings marked ! need attention and make the command exit "
+                "with 1; findings marked - are resolved or intentional. Ports are tested from this machine."),
+    COMMAND("members", commands_members, "", 0, 0, "list the nodes of the fleet", .example = "members --json",
+            COMMAND_OPTIONS(MEMBERS)),
+    COMMAND("rejoin", commands_rejoin, "ADDRESS", 1, 1,
+            "reconnect to the fleet through the address of any node", .example = "rejoin 192.0.2.7"),
+    COMMAND("drain", commands_drain, "", 0, 0, "move this node's jobs to other nodes and accept no new work",
+            .example = "drain", COMMAND_OPTIONS(DRAIN),
+            .details = "Waits until the node owns no jobs and its runs have finished."),
+    COMMAND("clock", commands_clock, "[trust]", 0, 1, "show the accuracy of this node's clock, or trust it",
+            .example = "clock trust", COMMAND_OPTIONS(CLOCK),
+            .details =
+                "Use `clock trust` on a machine that has no time source but whose clock you know to be "
+                "correct."),
+    COMMAND("leave", commands_leave, "", 0, 0, "remove this node from the fleet for good and stop its agent",
+            .example = "leave --erase", COMMAND_OPTIONS(LEAVE)),
+    COMMAND("expel", commands_expel, "NODE", 1, 1, "remove a lost or stolen node from the fleet for good",
+            .example = "expel gw-1", COMMAND_OPTIONS(EXPEL)),
+    COMMAND("label", commands_label, "NODE K=V|K-...", 2, LIMIT_LABEL_COUNT_MAX,
+            "add or remove labels on a node", .example = "label gw-1 site=berlin spare-",
+            .details = "K=V sets a label and K- removes it."),
+    COMMAND(
+        "key", commands_key, "list|request NAME|grant FILE|revoke NAME", 1, 2,
+        "list, request, grant or revoke operator keys",
         .example = "key grant anna.request --namespace lab --action pause --action trigger",
         COMMAND_OPTIONS(KEY),
-        .run = commands_key,
         .details =
             "A new operator runs `key request NAME`, which creates a key and a request. The holder of the "
-            "root key approves the request with `key grant`, optionally with limits.",
-    },
-    {
-        .name = "backup",
-        .arguments = {"[FILE]", 0, 1},
-        .help = "write an encrypted backup of the fleet",
-        .example = "backup home.katydid --history",
-        COMMAND_OPTIONS(BACKUP),
-        .run = commands_backup,
-        .details = "The backup holds jobs, pauses, alert channels, labels, operators and, unless you pass "
-                   "--no-key, your operator key. Restore it with `katydid init --from FILE`.",
-    },
+            "root key approves the request with `key grant`, optionally with limits."),
+    COMMAND("backup", commands_backup, "[FILE]", 0, 1, "write an encrypted backup of the fleet",
+            .example = "backup home.katydid --history", COMMAND_OPTIONS(BACKUP),
+            .details =
+                "The backup holds jobs, pauses, alert channels, labels, operators and, unless you pass "
+                "--no-key, your operator key. Restore it with `katydid init --from FILE`."),
 };
 
 const struct command_group command_fleet = {"Fleet", COMMANDS, COUNT_OF(COMMANDS)};

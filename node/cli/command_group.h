@@ -8,6 +8,11 @@
 #include "node/cli/command.h"
 #include "proto/base.h"
 
+// One row of the table. `min` and `max` bound the number of arguments; further members follow by name.
+#define COMMAND(word, handler, usage, min, max, summary, ...)                                                \
+    {                                                                                                        \
+        .name = word, .run = handler, .arguments = {usage, min, max}, .help = summary, __VA_ARGS__           \
+    }
 #define COMMAND_OPTIONS(list) .options = list, .option_count = COUNT_OF(list)
 
 struct command_group {

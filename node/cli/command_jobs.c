@@ -83,140 +83,59 @@ static const struct command_option EMIT[] = {
 };
 
 static const struct command COMMANDS[] = {
-    {
-        .name = "add",
-        .arguments = {"NAME TRIGGER [OPTION]... -- COMMAND ARG...", 1, 1},
-        .takes_rest = true,
-        .help = "create a job",
+    COMMAND(
+        "add", commands_add, "NAME TRIGGER [OPTION]... -- COMMAND ARG...", 1, 1, "create a job",
         .example = "add backup --daily 02:30 --node nas --timeout 2h -- /usr/local/bin/backup /srv",
-        .more_options = job_keys_option,
-        .run = commands_add,
+        .takes_rest = true, .more_options = job_keys_option,
         .details =
             "A job needs at least one trigger and a command. DUR is a duration like 90s, 5m or 2h30m. See "
-            "also `katydid help triggers` and `katydid help dependencies`.",
-    },
-    {
-        .name = "apply",
-        .arguments = {"FILE...|-", 1, 256},
-        .help = "create or update jobs from YAML job files",
-        .example = "apply jobs.yaml --dry-run",
-        COMMAND_OPTIONS(APPLY),
-        .run = commands_apply,
+            "also `katydid help triggers` and `katydid help dependencies`."),
+    COMMAND(
+        "apply", commands_apply, "FILE...|-", 1, 256, "create or update jobs from YAML job files",
+        .example = "apply jobs.yaml --dry-run", COMMAND_OPTIONS(APPLY),
         .details =
-            "All files are validated before anything changes. See `katydid help job-file` for the format.",
-    },
-    {
-        .name = "check",
-        .arguments = {"FILE...|-", 1, 256},
-        .help = "validate job files and explain when their jobs would run",
-        .example = "check jobs.yaml",
-        COMMAND_OPTIONS(CHECK),
-        .run = commands_check,
-        .details = "Needs no agent and changes nothing.",
-    },
-    {
-        .name = "export",
-        .arguments = {"", 0, 0},
-        .help = "print all jobs as a YAML job file",
-        .example = "export > jobs.yaml",
-        .run = commands_export,
-    },
-    {
-        .name = "import",
-        .arguments = {"crontab|systemd|anacron|kubernetes [FILE|DIRECTORY|TIMER]", 1, 2},
-        .help = "convert crontabs, timers or CronJobs to a job file",
-        .example = "import crontab --system > cron.yaml",
-        COMMAND_OPTIONS(IMPORT),
-        .run = commands_import,
-        .details =
-            "Prints the job file for `katydid apply`. Exits with 5 if something could not be converted; "
-            "--diff shows what and why.",
-    },
-    {
-        .name = "set",
-        .arguments = {"JOB OPTION... [-- COMMAND ARG...]", 1, 1},
-        .takes_rest = true,
-        .help = "change a job, using the options of add",
-        .example = "set backup --daily 04:00 --time-limit 3h --unset node",
-        COMMAND_OPTIONS(SET),
-        .more_options = job_keys_option,
-        .run = commands_set,
-        .details =
-            "Settings that you do not name stay as they are. Any of --cron, --daily, --weekly, --every "
-            "and --at replaces all time triggers of the job; --env, --where, --when and --demand add to "
-            "the existing entries. The changes are printed.",
-    },
-    {
-        .name = "edit",
-        .arguments = {"JOB", 1, 1},
-        .help = "edit a job in $VISUAL or $EDITOR",
-        .example = "edit backup",
-        .run = commands_edit,
-    },
-    {
-        .name = "jobs",
-        .arguments = {"", 0, 0},
-        .help = "list all jobs, those that need attention first",
-        .example = "jobs",
-        .run = commands_jobs,
-    },
-    {
-        .name = "show",
-        .arguments = {"JOB", 1, 1},
-        .help = "show a job's definition, owner, pauses and conflicts",
-        .example = "show backup",
-        .run = commands_show,
-    },
-    {
-        .name = "pause",
-        .arguments = {"JOB", 1, 1},
-        .help = "stop scheduling a job until it is resumed",
-        .example = "pause backup --until \"mon 08:00\" --note \"disk is being replaced\"",
-        COMMAND_OPTIONS(PAUSE),
-        .run = commands_pause,
-    },
-    {
-        .name = "resume",
-        .arguments = {"JOB", 1, 1},
-        .help = "resume a paused job or a stopped rollout",
-        .example = "resume backup",
-        COMMAND_OPTIONS(RESUME),
-        .run = commands_resume,
-    },
-    {
-        .name = "rm",
-        .arguments = {"JOB", 1, 1},
-        .help = "delete a job; its history is kept for 30 days",
-        .example = "rm backup",
-        .run = commands_rm,
-    },
-    {
-        .name = "run",
-        .arguments = {"JOB [OPTION]... [-- ARG...]", 1, 1},
-        .takes_rest = true,
-        .help = "start a manual run of a job",
-        .example = "run backup --wait",
-        COMMAND_OPTIONS(RUN),
-        .run = commands_run,
-        .details = "Arguments after `--` replace the job's own arguments for this run.",
-    },
-    {
-        .name = "emit",
-        .arguments = {"NAME [-]", 1, 2},
-        .help = "emit an event, which starts the jobs that listen for it",
-        .example = "emit deploy --data v42",
-        COMMAND_OPTIONS(EMIT),
-        .run = commands_emit,
+            "All files are validated before anything changes. See `katydid help job-file` for the format."),
+    COMMAND("check", commands_check, "FILE...|-", 1, 256,
+            "validate job files and explain when their jobs would run", .example = "check jobs.yaml",
+            COMMAND_OPTIONS(CHECK), .details = "Needs no agent and changes nothing."),
+    COMMAND("export", commands_export, "", 0, 0, "print all jobs as a YAML job file",
+            .example = "export > jobs.yaml"),
+    COMMAND("import", commands_import, "crontab|systemd|anacron|kubernetes [FILE|DIRECTORY|TIMER]", 1, 2,
+            "convert crontabs, timers or CronJobs to a job file",
+            .example = "import crontab --system > cron.yaml", COMMAND_OPTIONS(IMPORT),
+            .details =
+                "Prints the job file for `katydid apply`. Exits with 5 if something could not be converted; "
+                "--diff shows what and why."),
+    COMMAND("set", commands_set, "JOB OPTION... [-- COMMAND ARG...]", 1, 1,
+            "change a job, using the options of add",
+            .example = "set backup --daily 04:00 --time-limit 3h --unset node", .takes_rest = true,
+            COMMAND_OPTIONS(SET), .more_options = job_keys_option,
+            .details =
+                "Settings that you do not name stay as they are. Any of --cron, --daily, --weekly, --every "
+                "and --at replaces all time triggers of the job; --env, --where, --when and --demand add to "
+                "the existing entries. The changes are printed."),
+    COMMAND("edit", commands_edit, "JOB", 1, 1, "edit a job in $VISUAL or $EDITOR", .example = "edit backup"),
+    COMMAND("jobs", commands_jobs, "", 0, 0, "list all jobs, those that need attention first",
+            .example = "jobs"),
+    COMMAND("show", commands_show, "JOB", 1, 1, "show a job's definition, owner, pauses and conflicts",
+            .example = "show backup"),
+    COMMAND("pause", commands_pause, "JOB", 1, 1, "stop scheduling a job until it is resumed",
+            .example = "pause backup --until \"mon 08:00\" --note \"disk is being replaced\"",
+            COMMAND_OPTIONS(PAUSE)),
+    COMMAND("resume", commands_resume, "JOB", 1, 1, "resume a paused job or a stopped rollout",
+            .example = "resume backup", COMMAND_OPTIONS(RESUME)),
+    COMMAND("rm", commands_rm, "JOB", 1, 1, "delete a job; its history is kept for 30 days",
+            .example = "rm backup"),
+    COMMAND("run", commands_run, "JOB [OPTION]... [-- ARG...]", 1, 1, "start a manual run of a job",
+            .example = "run backup --wait", .takes_rest = true, COMMAND_OPTIONS(RUN),
+            .details = "Arguments after `--` replace the job's own arguments for this run."),
+    COMMAND(
+        "emit", commands_emit, "NAME [-]", 1, 2, "emit an event, which starts the jobs that listen for it",
+        .example = "emit deploy --data v42", COMMAND_OPTIONS(EMIT),
         .details = "Jobs listen with --event NAME. Unless a job sets --throttle, events start it at most 60 "
-                   "times an hour.",
-    },
-    {
-        .name = "cancel",
-        .arguments = {"RUN|JOB", 1, 1},
-        .help = "stop a run, or all runs of a job",
-        .example = "cancel 41aa",
-        .run = commands_cancel,
-    },
+                   "times an hour."),
+    COMMAND("cancel", commands_cancel, "RUN|JOB", 1, 1, "stop a run, or all runs of a job",
+            .example = "cancel 41aa"),
 };
 
 const struct command_group command_jobs = {"Jobs", COMMANDS, COUNT_OF(COMMANDS)};

@@ -6,6 +6,7 @@
 
 #include "node/cli/agent/session.h"
 #include "node/cli/job/crontab_place.h"
+#include "node/cli/job/wording.h"
 #include "node/cli/output/print.h"
 #include "proto/reason.h"
 
@@ -98,14 +99,6 @@ static bool goes_off(const struct search *search, size_t index)
 
 // ---- the files ----
 
-static struct bytes take_line(struct bytes *text)
-{
-    const uint8_t *end = memchr(text->data, '\n', text->size);
-    struct bytes line = bytes_of(text->data, end ? (size_t)(end - text->data) + 1 : text->size);
-    *text = bytes_of(text->data + line.size, text->size - line.size);
-    return line;
-}
-
 static bool line_goes_off(const struct search *search, const char *path, size_t number)
 {
     for (size_t i = 0; i < search->import->job_count; i++) {
@@ -124,7 +117,7 @@ static int rewrite(const struct crontab_import_file *file, const struct search *
     struct bytes text = file->text;
     size_t mark = strlen(CRONTAB_OFF), changed = 0;
     for (size_t number = 1; text.size; number++) {
-        struct bytes line = take_line(&text);
+        struct bytes line = wording_take_raw_line(&text);
         bool adds = search && line_goes_off(search, file->path, number);
         bool drops = !search && line.size >= mark && memcmp(line.data, CRONTAB_OFF, mark) == 0;
         buffer_add_text(&out, adds ? CRONTAB_OFF : "");
