@@ -103,9 +103,9 @@ static const struct command_option EXIT_CODES[] = {
     {"3", .help = "no agent is reachable in the data directory (--dir)"},
     {"4",
      .help = "not found: there is no such job, run, node, operator or alert channel, or nothing to import"},
-    {"5", .help =
-              "partial result: the output is valid but may be incomplete, because a node that may hold more "
-              "history is offline or did not answer. For `import`: something could not be converted"},
+    {"5",
+     .help = "partial result: the output is valid but may be incomplete, because a node that has part of the "
+             "data is offline or did not answer. For `import`: something could not be converted"},
     {0},
 };
 

@@ -112,23 +112,11 @@ static const char *set_time(struct carried_job *job, const char *period, int min
 
 // ---- jobs ----
 
-static void set_command(const struct reading *reading, struct carried_job *job, const char *command)
+static void set_habits(const struct reading *reading, struct carried_job *job)
 {
     struct definition *definition = &job->definition;
     definition->environment = reading->common.definition.environment;
     definition->environment_count = reading->common.definition.environment_count;
-    if (strcmp(reading->shell, "/bin/sh") == 0) {
-        definition->shell = command;
-        return;
-    }
-    const char *const argv[] = {reading->shell, "-c", command};
-    definition->argv = memcpy(arena_take(job->arena, 1, sizeof argv), argv, sizeof argv);
-    definition->argument_count = COUNT_OF(argv);
-}
-
-static void set_habits(const struct reading *reading, struct carried_job *job)
-{
-    struct definition *definition = &job->definition;
     definition->directory = "/";
     definition->jitter_ms = reading->random_minutes * MINUTE_MS;
     definition->catch_up_within_ms = CARRIED_CATCH_UP_MS;
@@ -141,18 +129,10 @@ static void set_habits(const struct reading *reading, struct carried_job *job)
         carried_remark(job, "what was missed is caught up at any hour, not only in %s", reading->hours);
 }
 
-static const char *take_word(struct arena *arena, const char **text)
-{
-    const char *word = wording_trim(arena, *text, strcspn(*text, BLANKS));
-    *text += strlen(word);
-    *text += strspn(*text, BLANKS);
-    return word;
-}
-
 static void take_job(const struct reading *reading, struct carried_job *job, const char *line)
 {
-    const char *period = take_word(job->arena, &line), *delay = take_word(job->arena, &line),
-               *name = take_word(job->arena, &line);
+    const char *period = wording_take_word(job->arena, &line), *delay = wording_take_word(job->arena, &line),
+               *name = wording_take_word(job->arena, &line);
     const char *why = carried_set_user(job, reading->user);
     uint64_t minutes = 0;
     if (!*line || strchr(name, '/') || !wording_number(delay, INT32_MAX, &minutes))
@@ -161,7 +141,7 @@ static void take_job(const struct reading *reading, struct carried_job *job, con
         why = set_time(job, period, (int)((reading->start_minute + minutes) % DAY_MINUTES),
                        last_day(reading, name));
     if (!why) {
-        set_command(reading, job, line);
+        carried_set_shell(job, reading->shell, line);
         set_habits(reading, job);
     }
     bool is_root = strcmp(reading->user, "root") == 0;

@@ -111,6 +111,17 @@ const char *carried_set_user(struct carried_job *job, const char *user)
     return NULL;
 }
 
+void carried_set_shell(struct carried_job *job, const char *shell, const char *command)
+{
+    const char *const argv[] = {shell, "-c", command};
+    if (strcmp(shell, "/bin/sh") == 0) {
+        job->definition.shell = command;
+        return;
+    }
+    job->definition.argv = memcpy(arena_take(job->arena, 1, sizeof argv), argv, sizeof argv);
+    job->definition.argument_count = COUNT_OF(argv);
+}
+
 void carried_set_condition(struct carried_job *job, enum conditions_kind kind, const char *text)
 {
     struct conditions *when = &job->definition.when;

@@ -72,6 +72,8 @@ void carried_remark(struct carried_job *job, const char *format, ...) PRINTF_LIK
 // These two: NULL, or why not. A period without an anchor gets one by the job's name.
 const char *carried_add_trigger(struct carried_job *job, struct definition_trigger trigger);
 const char *carried_set_user(struct carried_job *job, const char *user);
+// Runs `command` with `shell -c`.
+void carried_set_shell(struct carried_job *job, const char *shell, const char *command);
 void carried_set_condition(struct carried_job *job, enum conditions_kind kind, const char *text);
 bool carried_set_variable(struct carried_job *job, const char *name,
                           const char *value); // false: no job can have it

@@ -85,11 +85,8 @@ static const char *spell_days(struct arena *arena, const char *field, const char
 static const char *spell_expression(struct arena *arena, const char *text)
 {
     const char *fields[5];
-    for (size_t i = 0; i < COUNT_OF(fields); i++) {
-        fields[i] = wording_trim(arena, text, strcspn(text, " \t"));
-        text += strcspn(text, " \t");
-        text += strspn(text, " \t");
-    }
+    for (size_t i = 0; i < COUNT_OF(fields); i++)
+        fields[i] = wording_take_word(arena, &text);
     if (*text || !*fields[4])
         return NULL;
     return wording_format(arena, "%s %s %s %s %s", fields[0], fields[1],

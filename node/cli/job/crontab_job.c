@@ -166,22 +166,6 @@ static bool set_environment(const struct crontab_job_source *source, const struc
 
 // ---- what and when ----
 
-static void set_command(const struct crontab_item *item, struct arena *arena, struct definition *definition)
-{
-    const char *shell = crontab_setting(item, "SHELL");
-    definition->standard_input = item->input;
-    if (!shell || strcmp(shell, "/bin/sh") == 0) {
-        definition->shell = item->command;
-        return;
-    }
-    const char **argv = arena_take(arena, 3, sizeof *argv);
-    argv[0] = shell;
-    argv[1] = "-c";
-    argv[2] = item->command;
-    definition->argv = argv;
-    definition->argument_count = 3;
-}
-
 // Does the daemon go by what the clock shows when summer time begins and ends, where katydid would not?
 static bool follows_clock(const struct crontab_dialect *dialect, const char *expression)
 {
@@ -248,6 +232,7 @@ const char *crontab_job_make(const struct crontab_job_source *source, const stru
 {
     const char *zone_name = source->dialect->has_zone ? crontab_setting(item, "CRON_TZ") : NULL;
     const char *home = source->dialect->path ? crontab_setting(item, "HOME") : NULL;
+    const char *shell = crontab_setting(item, "SHELL");
     const char *problem = carried_set_user(job, item->user ? item->user : source->user);
     struct definition *definition = &job->definition;
     struct zone_file zone;
@@ -267,7 +252,8 @@ const char *crontab_job_make(const struct crontab_job_source *source, const stru
         source->dialect->overlaps && !item->is_single ? DEFINITION_BUSY_ALLOW : DEFINITION_BUSY_SKIP;
     definition->background = DEFINITION_BACKGROUND_KEEP;
     set_trigger(source, item, job->arena, definition);
-    set_command(item, job->arena, definition);
+    definition->standard_input = item->input;
+    carried_set_shell(job, shell ? shell : "/bin/sh", item->command);
     if (!set_environment(source, item, job->arena, definition))
         return "more variables are set for it than a job may have";
     return job_yaml_can_print(definition) ? NULL : "it does not fit a job: too long, or its shell is missing";

@@ -1,8 +1,8 @@
 #include "node/cli/job/diff.h"
 
 #include <stdlib.h>
-#include <string.h>
 
+#include "node/cli/job/wording.h"
 #include "node/cli/output/terminal.h"
 
 struct lines {
@@ -15,11 +15,8 @@ static struct bytes split(struct bytes text, struct lines *ret)
 {
     ret->count = 0;
     while (text.size && ret->count < DIFF_LINE_COUNT_MAX) {
-        const uint8_t *end = memchr(text.data, '\n', text.size);
-        size_t size = end ? (size_t)(end - text.data) : text.size;
-        ret->items[ret->count++] = bytes_of(text.data, size);
-        size += end != NULL;
-        text = bytes_of(text.data + size, text.size - size);
+        struct bytes line = wording_take_raw_line(&text);
+        ret->items[ret->count++] = bytes_of(line.data, line.size - (line.data[line.size - 1] == '\n'));
     }
     return text;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cli/job/job_schema.h"
+#include "node/cli/job/wording.h"
 
 enum {
     NAME_INDENT = 2,
@@ -23,12 +24,6 @@ struct blocks {
     size_t count, capacity;
     size_t job_count;
 };
-
-static struct bytes first_line(struct bytes text)
-{
-    const uint8_t *end = memchr(text.data, '\n', text.size);
-    return bytes_of(text.data, end ? (size_t)(end - text.data) + 1 : text.size);
-}
 
 // Of a line that says something; else 0.
 static size_t indent_of(struct bytes line)
@@ -87,9 +82,8 @@ static void take_default(struct blocks *blocks, const char *key, struct buffer *
     for (size_t i = 0; i < blocks->count; i++)
         blocks->items[i].is_default |= bytes_equal(blocks->items[i].text, text);
     while (text.size) {
-        struct bytes line = first_line(text);
+        struct bytes line = wording_take_raw_line(&text);
         buffer_add(defaults, line.data + NAME_INDENT, line.size - NAME_INDENT);
-        text = bytes_of(text.data + line.size, text.size - line.size);
     }
 }
 
@@ -107,11 +101,8 @@ void job_defaults_print_file(struct bytes jobs, struct buffer *out)
 {
     struct blocks blocks = {0};
     struct buffer defaults = {0};
-    while (jobs.size) {
-        struct bytes line = first_line(jobs);
-        add_line(&blocks, line);
-        jobs = bytes_of(jobs.data + line.size, jobs.size - line.size);
-    }
+    while (jobs.size)
+        add_line(&blocks, wording_take_raw_line(&jobs));
     take_defaults(&blocks, &defaults);
     buffer_add_text(out, defaults.size ? "katydid: 1\ndefaults:\n" : "katydid: 1\n");
     buffer_add(out, defaults.data, defaults.size);

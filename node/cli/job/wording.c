@@ -97,6 +97,22 @@ bool wording_ends(const char *text, const char *ending)
     return strlen(text) >= strlen(ending) && strcmp(text + strlen(text) - strlen(ending), ending) == 0;
 }
 
+const char *wording_take_word(struct arena *arena, const char **text)
+{
+    size_t size = strcspn(*text, " \t");
+    const char *word = wording_trim(arena, *text, size);
+    *text += size + strspn(*text + size, " \t");
+    return word;
+}
+
+struct bytes wording_take_raw_line(struct bytes *text)
+{
+    const uint8_t *end = memchr(text->data, '\n', text->size);
+    struct bytes line = bytes_of(text->data, end ? (size_t)(end - text->data) + 1 : text->size);
+    *text = bytes_of(text->data + line.size, text->size - line.size);
+    return line;
+}
+
 bool wording_is_among(const char *word, const char *words)
 {
     while (*words) {

@@ -24,6 +24,10 @@ const char *wording_read_file(struct arena *arena, const char *path, const char 
 char *wording_load(const char *path, struct buffer *text);
 // The next line without its end, LF or CRLF; *text moves behind it.
 const char *wording_take_line(struct arena *arena, const char **text);
+// Returns the text up to the next space or tab, and advances *text to the word after it.
+const char *wording_take_word(struct arena *arena, const char **text);
+// Returns the next line including its newline, if it has one, and advances *text past it.
+struct bytes wording_take_raw_line(struct bytes *text);
 
 bool wording_ends(const char *text, const char *ending);
 bool wording_is_among(const char *word, const char *words); // `words` are cut by single blanks
