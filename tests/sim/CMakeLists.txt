@@ -28,7 +28,7 @@ add_library(sim_cheap OBJECT cheap.c)
 target_link_libraries(sim_cheap PUBLIC sim)
 target_link_options(sim_cheap PUBLIC ${cheap})
 target_sources(sim_cheap INTERFACE $<TARGET_OBJECTS:sim_cheap>)
-foreach(name many metrics news)
+foreach(name many metrics news reasons)
     target_link_libraries(${prefix}_${name} PRIVATE sim_cheap)
 endforeach()
 
@@ -40,6 +40,9 @@ add_executable(sim_seeds seeds.c)
 target_link_libraries(sim_seeds PRIVATE lives)
 katydid_test(sim.seeds NICE PROGRAM sim_seeds --seed 1 --count 50 --parallel 2)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
+if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled
+    katydid_test(sim.scrambled NICE PROGRAM sim_seeds --seed 11 --count 5 --twice --scramble)
+endif()
 
 add_executable(sim_steps steps.c)
 target_link_libraries(sim_steps PRIVATE sim_cheap)

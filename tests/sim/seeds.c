@@ -6,6 +6,7 @@
 // is given. The first failing seed ends the run (unless --go-on) and is printed with a command to replay it.
 // An invariant that was never exercised in a long run is a failure too.
 //
+// --scramble makes the second run of --twice render all reasons as gibberish (testing builds only).
 // --twice runs each seed twice and checks that the traces are identical. --traces prints only one
 // "seed trace-hash" line per seed, in seed order, so that two versions of the code can be compared with diff.
 #include "tests/sim/lives.h"
@@ -106,6 +107,8 @@ static int live_all(struct lives *lives, bool twice)
     uint64_t done = lives_run(lives, ended, &tally, &failed);
     if (twice) {
         tally.is_second = true;
+        if (getenv("SIM_IGNORE_WORDING"))
+            setenv("KATYDID_SCRAMBLE", "1", 1);
         lives->count = done;
         lives->seconds *= 10;
         done += lives_run(lives, ended, &tally, &failed_again);
@@ -156,15 +159,12 @@ static uint64_t draw_seed(void)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
-                                            {"count", required_argument, NULL, 'c'},
-                                            {"seconds", required_argument, NULL, 't'},
-                                            {"parallel", required_argument, NULL, 'p'},
-                                            {"go-on", no_argument, NULL, 'g'},
-                                            {"loud", no_argument, NULL, 'l'},
-                                            {"twice", no_argument, NULL, '2'},
-                                            {"traces", no_argument, NULL, 'r'},
-                                            {0}};
+    static const struct option options[] = {
+        {"seed", required_argument, NULL, 's'},    {"count", required_argument, NULL, 'c'},
+        {"seconds", required_argument, NULL, 't'}, {"parallel", required_argument, NULL, 'p'},
+        {"go-on", no_argument, NULL, 'g'},         {"loud", no_argument, NULL, 'l'},
+        {"twice", no_argument, NULL, '2'},         {"traces", no_argument, NULL, 'r'},
+        {"scramble", no_argument, NULL, 'x'},      {0}};
     struct lives lives = {.first = draw_seed(), .count = UINT64_MAX, .seconds = -1, .parallel = 1};
     bool twice = false, traces = false;
     int option;
@@ -185,6 +185,8 @@ int main(int argc, char **argv)
             twice = true;
         else if (option == 'r')
             traces = true;
+        else if (option == 'x') // with --twice: the second run has scrambled wording
+            setenv("SIM_IGNORE_WORDING", "1", 1);
         else
             return 2;
     }

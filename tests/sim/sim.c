@@ -22,6 +22,7 @@ struct sim *sim_new(uint64_t seed, size_t node_count, int64_t start_wall_ms)
     sim->random = seed;
     sim->start_wall_ms = start_wall_ms;
     sim->trace = 0xcbf29ce484222325; // FNV-1a
+    sim->ignores_wording = getenv("SIM_IGNORE_WORDING") != NULL;
     sim->is_loud = getenv("SIM_LOUD") != NULL;
 
 #ifdef KATYDID_TESTING

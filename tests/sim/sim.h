@@ -49,6 +49,7 @@ struct sim {
     uint64_t step_count;      // of cores
     uint64_t signature_count; // of words of members that cores verified
     uint64_t rules[SIM_RULE_COUNT];
+    bool ignores_wording;     // the text of notices is left out of the trace
     bool is_loud;             // tells what happens, on stderr
     char failure[1024];       // the first thing that went wrong; "" nothing. The world stands still then
     struct sim_event *events; // owned; a heap

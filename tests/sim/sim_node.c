@@ -159,7 +159,8 @@ static void perform(struct sim_node *node, const struct effect *effect)
         perform_stream(node, effect);
         return;
     case EFFECT_NOTICE:
-        sim_trace(sim, effect->is.notice.text, strlen(effect->is.notice.text));
+        if (!sim->ignores_wording)
+            sim_trace(sim, effect->is.notice.text, strlen(effect->is.notice.text));
         sim_say(sim, "%s: %s", node->identity->name, effect->is.notice.text);
         return;
     case EFFECT_EXIT:

@@ -23,6 +23,8 @@ struct sim_work {
     uint64_t mark_bytes; // mark=: it says MARK after so many of them
     int32_t exit_code;   // exit=
     uint32_t fails;      // fails=: so many first attempts end with exit 1
+    int32_t signal;      // signal=: it dies of this signal
+    bool is_oom;         // oom: it is killed at its memory limit
     bool is_deaf;        // deaf: ignores TERM
     bool is_deadly;      // deadly: its machine goes off when its time is over
 };

@@ -1,4 +1,5 @@
 // sim_runner_jobs.c - the jobs a simulated runner runs: what they say, how they end, and the journal of it.
+#include "proto/reason.h"
 #include "tests/sim/sim_check.h"
 #include "tests/sim/sim_group.h"
 #include "tests/sim/sim_node.h"
@@ -40,6 +41,10 @@ static struct sim_work work_of(const struct definition *definition)
             work.exit_code = (int32_t)number;
         else if (strncmp(word, "fails=", 6) == 0)
             work.fails = (uint32_t)number;
+        else if (strncmp(word, "signal=", 7) == 0)
+            work.signal = (int32_t)number;
+        else if (strcmp(word, "oom") == 0)
+            work.is_oom = true;
         else if (strcmp(word, "deaf") == 0)
             work.is_deaf = true;
         else if (strcmp(word, "deadly") == 0)
@@ -229,6 +234,12 @@ static void end(struct sim_runner *runner, struct sim_run *run)
                                 .exit_code = run->end_exit,
                                 .signal = run->end_signal,
                                 .frozen_ms = run->frozen_ms};
+    if (run->work.is_oom)
+        reason_copy(run->ended.reason, sizeof run->ended.reason,
+                    reason_make(REASON_MEMORY_LIMIT, "64 MB").packed);
+    else if (run->work.signal)
+        reason_copy(run->ended.reason, sizeof run->ended.reason,
+                    reason_make(REASON_SIGNAL, run->end_signal, "").packed);
     mark(runner, false);
     sim_check_ended(node->sim, node, run);
     bool output_first = sim_chance(node->sim, 500);
@@ -278,6 +289,10 @@ static void plan_end(struct sim_runner *runner, struct sim_run *run, uint64_t fo
 {
     const struct sim_work *work = &run->work;
     run->end_exit = run->start.attempt <= work->fails ? 1 : work->exit_code;
+    if (work->signal || work->is_oom) {
+        run->end_exit = -1;
+        run->end_signal = work->is_oom ? SIGNAL_KILL : work->signal;
+    }
     run->end_status = run->end_exit ? LEDGER_FAILED : LEDGER_OK;
     if (for_ms > run->time_limit_ms) {
         for_ms = run->time_limit_ms + (work->is_deaf ? run->grace_ms : TERM_MS);

@@ -113,6 +113,38 @@ static void what_was_due_before_the_pause_was_missed(void **state)
     is_stretch(LEDGER_SKIPPED, 4, 5);
 }
 
+static void a_new_cause_of_blocking_starts_a_new_skip_record(void **state)
+{
+    (void)state;
+    struct job *job = any_job();
+    const struct reason no_label = reason_make(REASON_NO_NODE_HAS_LABEL, "role=db");
+    const struct reason drained = reason_make(REASON_NODE_DRAINED, "one");
+    jobs_set_problem(job, no_label.packed);
+    stall_follow(&room->schedule, job);
+    support_room_pass(room, 5 * MINUTE_MS);
+    stall_tick(&room->schedule, job);
+    assert_string_equal(last_verdict()->reason, no_label.packed);
+    jobs_set_problem(job, drained.packed);
+    stall_follow(&room->schedule, job);
+    support_room_pass(room, HOUR_MS);
+    stall_tick(&room->schedule, job);
+    assert_string_equal(last_verdict()->reason, drained.packed);
+    is_stretch(LEDGER_BLOCKED, 5, 64);
+}
+
+static void a_drifting_clock_error_does_not_split_the_skip_record(void **state)
+{
+    (void)state;
+    struct job *job = any_job();
+    for (int error_ms = 200; error_ms < 210; error_ms++) {
+        jobs_set_problem(job, reason_make(REASON_NODE_CLOCK_IMPRECISE, "one", error_ms, 100).packed);
+        stall_follow(&room->schedule, job);
+        support_room_pass(room, HOUR_MS);
+        stall_tick(&room->schedule, job);
+    }
+    assert_int_equal(last_verdict()->occurrence.due_ms, SUPPORT_WALL_MS + MINUTE_MS);
+}
+
 static void what_is_blocked_may_still_be_caught_up(void **state)
 {
     (void)state;
@@ -207,6 +239,8 @@ int main(void)
         SUPPORT_ROOM_TEST(a_pause_is_told_with_who_and_why_and_what_it_cost),
         SUPPORT_ROOM_TEST(a_long_pause_costs_few_records_each_with_the_whole_stretch),
         SUPPORT_ROOM_TEST(what_was_due_before_the_pause_was_missed),
+        SUPPORT_ROOM_TEST(a_new_cause_of_blocking_starts_a_new_skip_record),
+        SUPPORT_ROOM_TEST(a_drifting_clock_error_does_not_split_the_skip_record),
         SUPPORT_ROOM_TEST(what_is_blocked_may_still_be_caught_up),
         SUPPORT_ROOM_TEST(what_was_claimed_before_a_pause_is_not_started),
         SUPPORT_ROOM_TEST(a_job_that_nobody_may_own_is_settled_by_its_first_keeper_alone),

@@ -91,9 +91,21 @@ static void its_verdict_pauses_it_until_a_person_speaks_however_late_it_was_writ
     assert_int_equal(streak_paused_ms(&streak, &definition, &(struct known){0}), 0);
 }
 
+static void only_the_reason_code_pauses_a_job(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("backup");
+    struct streak streak = {0};
+    const char *text = "paused itself after the run of 2027-03-28T01:30:00.000Z, failure 3 in a row";
+    definition.pause_after = 3;
+    streak_verdict(&streak, &(struct ledger_verdict){.status = LEDGER_SKIPPED, .reason = text});
+    assert_int_equal(streak_paused_ms(&streak, &definition, &(struct known){0}), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_the_reason_code_pauses_a_job),
         cmocka_unit_test(only_failures_in_a_row_count_in_whatever_order_they_come),
         cmocka_unit_test(a_due_time_has_failed_when_its_last_attempt_has),
         cmocka_unit_test(its_verdict_pauses_it_until_a_person_speaks_however_late_it_was_written),

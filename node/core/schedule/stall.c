@@ -156,16 +156,30 @@ static void go_on(struct job *job)
     job->stall = NULL;
 }
 
+// A clock's estimated error drifts all the time, which is not a new cause.
+static bool is_same_cause(const char *old, const char *new)
+{
+    char stored[sizeof((struct jobs_stall *)0)->reason];
+    reason_copy(stored, sizeof stored, new);
+    return strcmp(old, stored) == 0 ||
+           (reason_find(old, REASON_NODE_CLOCK_IMPRECISE) && reason_find(new, REASON_NODE_CLOCK_IMPRECISE));
+}
+
 void stall_follow(struct schedule *schedule, struct job *job)
 {
     struct standing standing;
     self_pause_follow(schedule, job);
     judge(schedule, job, &standing);
-    // Perhaps it is paused by one more, or one less.
-    if ((job->spec.is_paused || job->streak) && job->stall && job->stall->status == standing.status)
-        reason_copy(job->stall->reason, sizeof job->stall->reason, standing.reason.packed);
-    if (standing.status == (job->stall ? job->stall->status : LEDGER_OPEN))
+    bool is_same_status = standing.status == (job->stall ? job->stall->status : LEDGER_OPEN);
+    if (is_same_status && !job->stall)
         return;
+    if (is_same_status && is_same_cause(job->stall->reason, standing.reason.packed)) {
+        reason_copy(job->stall->reason, sizeof job->stall->reason, standing.reason.packed);
+        return;
+    }
+    if (is_same_status) // the job has been suspended without a break
+        standing.from_ms = job->stall->from_ms;
+    // The due times so far keep the old reason.
     if (stall_may_settle(schedule, job))
         settle_now(schedule, job);
     go_on(job);

@@ -11,6 +11,8 @@
 // eight times as long, and so on, at least once a day. So a long stretch costs few records, and is one for
 // whoever reads them (ledger/history_stretch.c). What is not written yet is open, with the same reason.
 //
+// When the reason changes, the range ends and a new one starts.
+//
 // Nobody whose clock is not trusted judges due times of the calendar. Who is blocked may catch up: a due time
 // is given up as blocked only when it can no longer be caught up.
 #ifndef NODE_CORE_SCHEDULE_STALL_H
