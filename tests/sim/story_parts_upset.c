@@ -125,7 +125,7 @@ static void shards_that_have_begun_stay_as_many_as_they_were(void **state)
         spread(sim, DEFINITION_SPREAD_ONE, (struct parts){.kind = PARTS_SHARDS, .count = 3});
         sim_run(sim, MINUTES(1));
         assert_int_equal(story_starts(sim, "work"), 2);
-        assert_first(sim, LEDGER_OK, "2 of 2 parts ok");
+        assert_first(sim, LEDGER_OK, "2 of 2 tasks ok");
         story_end(sim);
     }
 }
