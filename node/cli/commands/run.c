@@ -257,7 +257,7 @@ static void print_end(const struct control_run *row, const struct part_rows *par
 static json_t *end_document(const struct control_run *row, const struct part_rows *parts)
 {
     json_t *object = reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row},
-                                "run,outcome,reason,node,exit_code");
+                                "run,outcome,reason,reason_code,reason_clauses,node,exit_code");
     if (parts->count)
         json_object_set_new(object, "parts", part_rows_document(parts));
     return object;
