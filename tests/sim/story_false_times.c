@@ -1,5 +1,4 @@
-// story_false_times.c - a clock that was in the future, or in the past, and is set right: nothing of it
-// stays.
+// story_false_times.c - a clock that was ahead or behind and is corrected leaves no trace.
 #include "tests/sim/story.h"
 
 #include "node/core/job/jobs.h"
