@@ -81,6 +81,8 @@
     ROW(WHY_IN_FUTURE, OTHER, "this due time is in the future[; {suspension:reason}]") \
     ROW(WHY_BEFORE_SCHEDULE, OTHER, "this time is before the current schedule took effect") \
     ROW(WHY_JOB_DELETED, OTHER, "the job was deleted before anything was recorded for this due time") \
+    ROW(WHY_UPSTREAM, OTHER, \
+        "upstream job {job:job} {state}[ at {ended:time}][, due {due:time}][ ({cause:reason})]") \
     ROW(WHY_NO_RECORD, OTHER, "this node has no record of this due time")
 
 // Why a node does not trust its clock.

@@ -156,7 +156,7 @@ class OneFleet(Page):
         tab.go("#/timeline?span_ms=60000&job=again")
         tab.page("click", timeline.CANVAS, {"position": timeline.point_at(tab, "busy", "running on pi .*tried again")})
         tab.wait("main", "running .*tried again .*Log .* second")
-        tab.page("click", ".story a:has-text('run ')")
+        tab.page("click", ".story a[href*='run=']")
         tab.wait("main", "failed .*It is being tried again on pi")
         tab.go("#/jobs?search=again")
         tab.wait("tr", "^again .*running")

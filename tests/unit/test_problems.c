@@ -120,7 +120,7 @@ static void a_problem_that_names_its_command_gets_no_other(void **state)
 {
     (void)state;
     jobs_set_problem(job_called("a"),
-                     "denied: signer revoked; `katydid key revoke ann --adopt` takes it over");
+                     reason_make(REASON_JOB_DENIED, reason_make(REASON_SIGNER_REVOKED, "ann").packed).packed);
     one("job a: denied", "`katydid key revoke ann --adopt`");
     assert_null(strstr(reason_text(find().reasons[0].packed).text, "katydid edit"));
 }

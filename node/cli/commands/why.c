@@ -21,7 +21,6 @@
 #include "node/cli/output/wrap.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/text/job_text.h"
-#include "node/core/calendar/text/phrase.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/cause/upstream.h"
 #include "node/io/clock.h"
@@ -36,9 +35,8 @@ struct why_upstream {
     enum definition_outcome wanted; // the outcome that triggers the job
     enum ledger_status status;      // what it came to; open: nothing yet
     int64_t due_ms;
-    int64_t ended_ms; // 0: it never started, or goes on
-    char reason[160]; // "": none
-    char text[256];   // "upstream job a failed at Sun 02:30:07 (exit 3)"
+    int64_t ended_ms;     // 0: it never started, or goes on
+    struct reason reason; // of that run
 };
 
 enum {
@@ -68,7 +66,7 @@ static struct why_upstream find_run(struct client *client, const char *job, int6
                                      .due_ms = is_exact ? at_ms : run->last_due_ms,
                                      .ended_ms = run->ended_ms};
         snprintf(last.job, sizeof last.job, "%s", job);
-        snprintf(last.reason, sizeof last.reason, "%s", run->reason);
+        reason_copy(last.reason.packed, sizeof last.reason.packed, run->reason);
     }
     return last;
 }
@@ -103,16 +101,11 @@ static void why_upstream_find(struct client *client, const struct definition *de
     }
 }
 
-static void describe_upstream(struct why_upstream *upstream, const struct zone_file *zone)
+static struct reason describe_upstream(const struct why_upstream *upstream)
 {
-    const char *reason = upstream->reason;
-    int64_t at_ms = upstream->ended_ms ? upstream->ended_ms : upstream->due_ms;
-    struct phrase phrase;
-    phrase_init(&phrase, upstream->text, sizeof upstream->text);
-    phrase_add(&phrase, "upstream job %s %s%s%s%s%s%s", name_short_job(upstream->job),
-               print_outcome(upstream->status), upstream->ended_ms ? " at " : ", due ",
-               local_time_exact(zone->zone, at_ms, clock_wall_ms()).text, reason[0] ? " (" : "", reason,
-               reason[0] ? ")" : "");
+    return reason_make(REASON_WHY_UPSTREAM, upstream->job, print_outcome(upstream->status),
+                       upstream->ended_ms, upstream->ended_ms ? 0 : upstream->due_ms,
+                       upstream->reason.packed);
 }
 
 static json_t *why_upstream_document(const struct why_upstream *upstream)
@@ -123,7 +116,7 @@ static json_t *why_upstream_document(const struct why_upstream *upstream)
     return json_pack("{s:o, s:o, s:s, s:o, s:o, s:o}", "job", document_text(name_short_job(upstream->job)),
                      "outcome", document_outcome(upstream->status), "wanted", WANTED[upstream->wanted], "due",
                      document_time(upstream->due_ms), "ended", document_time(upstream->ended_ms), "reason",
-                     document_text_or_null(upstream->reason));
+                     document_text_or_null(reason_text(upstream->reason.packed).text));
 }
 
 static const char *const RUNS_WHEN[] = {"only if it succeeds", "only if it does not succeed",
@@ -144,7 +137,7 @@ struct telling {
     struct why_upstream upstream;
     struct queues queues;
     const struct control_turn *turn; // of its run, among those; NULL: it is in no queue
-    struct turn_sentence standing;   // of the turn
+    struct reason queued;            // describes the turn
     struct grid grid;
     json_t *story;
     int64_t now_ms;
@@ -167,6 +160,12 @@ static void take_story(struct telling *telling, const struct control_story *stor
                     local_time_of_day(zone, story->at_ms).text);
     grid_add(&telling->grid, story->node);
     grid_add(&telling->grid, local_time_reason(zone, story->what, telling->now_ms).text);
+}
+
+static struct reason_text upstream_text(const struct telling *telling)
+{
+    return local_time_reason(telling->zone.zone, describe_upstream(&telling->upstream).packed,
+                             telling->now_ms);
 }
 
 static bool has_calendar(const struct definition *definition)
@@ -198,7 +197,7 @@ static void print_not_due(const struct telling *telling)
     struct buffer waits = {0};
     struct print_text asked = local_time_short(telling->zone.zone, telling->why.due_ms, telling->now_ms);
     if (telling->upstream.is_found) {
-        wrap_format("%s did not run: %s; %s runs %s", job, telling->upstream.text, job,
+        wrap_format("%s did not run: %s; %s runs %s", job, upstream_text(telling).text, job,
                     RUNS_WHEN[telling->upstream.wanted]);
     } else if (is_without_times(telling)) {
         wrap_format("this node cannot compute when %s is due", job);
@@ -250,7 +249,7 @@ static void print_screen(const struct telling *telling)
     if (!why->is_due && reason_code(why->reason) != REASON_WHY_NOT_DUE)
         wrap_format("%s", local_time_reason(telling->zone.zone, why->reason, telling->now_ms).text);
     if (why->is_due && telling->upstream.is_found)
-        wrap_format("since then: %s; %s runs %s", telling->upstream.text, name_short_job(why->job),
+        wrap_format("since then: %s; %s runs %s", upstream_text(telling).text, name_short_job(why->job),
                     RUNS_WHEN[telling->upstream.wanted]);
     part_rows_print(&telling->parts);
     if (telling->parts.count)
@@ -262,8 +261,9 @@ static void print_screen(const struct telling *telling)
 static void print_document(struct telling *telling, const struct control_reply *end)
 {
     struct control_reply reply = {.kind = CONTROL_REPLY_WHY, .is.why = telling->why};
+    const struct reason upstream = describe_upstream(&telling->upstream);
     if (telling->upstream.is_found && !telling->why.is_due)
-        reply.is.why.reason = telling->upstream.text;
+        reply.is.why.reason = upstream.packed;
     json_t *object = reply_json(&reply, NULL);
     json_object_set_new(object, "zone", document_text(telling->zone.name));
     json_object_set_new(object, "note", document_text_or_null(telling->note));
@@ -279,7 +279,7 @@ static void print_document(struct telling *telling, const struct control_reply *
 static void find_last_line(const struct client *client, struct telling *telling)
 {
     const struct control_why *why = &telling->why;
-    bool has_failed = why->status == LEDGER_FAILED || why->status == LEDGER_TIMEOUT;
+    bool has_failed = ledger_status_is(why->status, LEDGER_IS_COMMAND_FAILURE);
     if (has_failed && why->has_run && !telling->is_json && !telling->parts.count)
         telling->last_line = last_run_ask_line(client, &why->run, clock_now_ms() + LAST_RUN_PATIENCE_MS);
 }
@@ -293,8 +293,8 @@ static void find_turn(const struct client *client, struct telling *telling)
     telling->turn = queues_find_run(&telling->queues, why->node, &why->run);
     if (!telling->turn || telling->turn->state == CONTROL_RUNNING)
         return;
-    telling->standing = turn_sentence(telling->turn, clock_wall_ms());
-    why->reason = telling->standing.text;
+    telling->queued = reason_make(REASON_QUEUED, turn_sentence(telling->turn, clock_wall_ms()).text);
+    why->reason = telling->queued.packed;
 }
 
 static int tell(struct client *client, const struct control_request *request, struct telling *telling)
@@ -322,8 +322,6 @@ static int tell(struct client *client, const struct control_request *request, st
     if (telling->why.is_due &&
         (telling->is_asked || why_upstream_came_ms(&telling->upstream) <= telling->why.due_ms))
         telling->upstream.is_found = false;
-    if (telling->upstream.is_found)
-        describe_upstream(&telling->upstream, &telling->zone);
     if (telling->is_json)
         print_document(telling, &client->end);
     else

@@ -44,6 +44,7 @@ void chart_init(struct chart *chart, struct checkup *checkup, const struct job_v
         .is_wrong = last_run_is_wrong(view->row) && !view->row->paused,
         .is_each = definition->spread == DEFINITION_SPREAD_ALL,
         .is_spread = definition->spread == DEFINITION_SPREAD_ALL || definition->parts.kind,
+        .has_shards = definition->parts.kind == PARTS_SHARDS,
         .replaces = definition->busy == DEFINITION_BUSY_REPLACE,
         .has_conflict = view->row->conflict_total > 0,
         .next_ms = view->row->next_ms,
@@ -67,7 +68,7 @@ static void keep_row(struct chart *chart, struct checkup *checkup, struct contro
 {
     row.job = chart->job;
     row.node = checkup_keep(checkup, row.node);
-    row.reason = checkup_keep_sentence(checkup, row.reason);
+    row.reason = checkup_keep(checkup, row.reason);
     row.owner = checkup_keep(checkup, row.owner);
     row.part_text = checkup_keep(checkup, row.part_text);
     row.trigger_text = "";
@@ -109,23 +110,12 @@ int64_t chart_late_ms(const struct control_run *row, int64_t now_ms)
 {
     const int64_t start_ms = row->started_ms ? row->started_ms : row->status == LEDGER_OPEN ? now_ms : 0;
     const bool is_backfill =
-        strstr(row->reason, "backfill") ||
+        reason_find(row->reason, REASON_BACKFILL) ||
         (!hash_is_zero(&row->cause) && row->claimed_ms > row->due_ms + CHART_LATE_MS && row->attempt == 1);
     if (!row->has_run || row->is_part || row->count > 1 || is_backfill ||
-        (row->attempt > 1 && chart_has_failed(row->status)))
+        (row->attempt > 1 && ledger_status_is(row->status, LEDGER_IS_FAILURE)))
         return 0;
     return MAX_OF(start_ms - row->due_ms - (int64_t)row->jitter_ms, 0);
-}
-
-bool chart_has_failed(enum ledger_status status)
-{
-    return status == LEDGER_FAILED || status == LEDGER_TIMEOUT || status == LEDGER_LOST;
-}
-
-bool chart_has_not_fired(enum ledger_status status)
-{
-    return status == LEDGER_DENIED || status == LEDGER_BLOCKED || status == LEDGER_MISSED ||
-           status == LEDGER_SKIPPED;
 }
 
 void chart_advise_why(const struct chart *chart, struct checkup *checkup, const struct control_run *row)

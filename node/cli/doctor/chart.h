@@ -14,12 +14,13 @@ enum {
 
 struct chart {
     const char *job, *name; // "namespace/name", and as people type it
-    const char *problem;    // as the agent says; "": none
+    const char *problem;    // a packed reason; "": none
     const char *when;       // it is due, in words
     bool is_paused;
     bool is_wrong;     // its last due time, as `status` judges it
     bool is_each;      // each node sees to it itself
     bool is_spread;    // a due time runs on several nodes
+    bool has_shards;   // its tasks do different work, unlike those of other fan-out runs
     bool replaces;     // its run that goes on, when it is due again
     bool has_conflict; // another version was written at the same time
     enum ledger_status last_status;
@@ -50,8 +51,6 @@ bool chart_is_of_interest(const struct chart *chart, const struct checkup *check
                           const struct control_run *row);
 // How much later than its due time and jitter it started, or has not yet; 0: that is no question of this row.
 int64_t chart_late_ms(const struct control_run *row, int64_t now_ms);
-bool chart_has_failed(enum ledger_status status);    // it ran, and not well
-bool chart_has_not_fired(enum ledger_status status); // and nobody has cancelled it
 
 // The command for the finding that was added last: the story of this row, or what its run wrote.
 void chart_advise_why(const struct chart *chart, struct checkup *checkup, const struct control_run *row);

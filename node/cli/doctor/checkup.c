@@ -43,14 +43,6 @@ const char *checkup_keep(struct checkup *checkup, const char *text)
     return arena_text(&checkup->arena, bytes_of_text(text));
 }
 
-const char *checkup_keep_sentence(struct checkup *checkup, const char *text)
-{
-    char *local = local_time_in_text(checkup->zone.zone, text, checkup->now_ms);
-    const char *kept = checkup_keep(checkup, local);
-    free(local);
-    return kept;
-}
-
 struct reason_text checkup_text(const struct checkup *checkup, const char *reason)
 {
     return local_time_reason(checkup->zone.zone, reason, checkup->now_ms);

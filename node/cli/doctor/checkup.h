@@ -48,8 +48,6 @@ bool checkup_is_away(const struct checkup *checkup, const char *node); // dead, 
 void checkup_tell_unreachable(struct checkup *checkup);                // in the report
 
 const char *checkup_keep(struct checkup *checkup, const char *text);
-// The same of a sentence of the agent, with its instants as people read them.
-const char *checkup_keep_sentence(struct checkup *checkup, const char *text);
 struct reason_text checkup_text(const struct checkup *checkup,
                                 const char *reason);                          // renders it in local time
 struct print_text checkup_time(const struct checkup *checkup, int64_t at_ms); // "Sun 02:30"

@@ -3,10 +3,8 @@
 #include <string.h>
 
 #include "node/cli/agent/last_run.h"
-#include "node/core/ledger/streak.h"
 #include "node/io/clock.h"
 #include "proto/reason.h"
-#include "proto/text.h"
 
 enum { READ_MS = 5000 }; // for the last line of a log
 
@@ -21,14 +19,14 @@ struct failures {
 // No command runs for a whole: its parts tell where and how.
 static bool is_failure(const struct control_run *row)
 {
-    return chart_has_failed(row->status) && !row->part_count;
+    return ledger_status_is(row->status, LEDGER_IS_FAILURE) && !row->part_count;
 }
 
 // A whole may fail though none of its parts ran and failed.
 static const struct control_run *find_newest(const struct checkup *checkup, const struct chart *chart)
 {
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
-        if (!chart_has_failed(row->status) || !chart_is_of_interest(chart, checkup, row))
+        if (!ledger_status_is(row->status, LEDGER_IS_FAILURE) || !chart_is_of_interest(chart, checkup, row))
             continue;
         for (const struct control_run *part = row + 1; part < chart->rows + chart->row_count && part->is_part;
              part++)
@@ -65,7 +63,7 @@ static struct print_text describe_where(const struct chart *chart, const struct 
 {
     const char *node = failures->newest->node, *also = NULL, *well = NULL;
     // The others had other work to do, so that they went well says nothing of nodes.
-    if (text_starts_with(failures->newest->part_text, "shard"))
+    if (chart->has_shards && failures->newest->is_part)
         return print_format(" in %s%s%s", failures->newest->part_text, node[0] ? " on " : "", node);
     for (const struct control_run *row = chart->rows; node[0] && row < chart->rows + chart->row_count;
          row++) {
@@ -110,15 +108,15 @@ static const char *gloss(const struct control_run *row)
     return row->status == LEDGER_FAILED && row->exit_code == 127 ? " (a command was not found)" : "";
 }
 
-static struct print_text describe_how(const struct control_run *row)
+static struct print_text describe_how(const struct checkup *checkup, const struct control_run *row)
 {
-    if (row->status == LEDGER_TIMEOUT && text_starts_with(row->reason, "time limit"))
+    const enum reason_code code = reason_code(row->reason);
+    if (row->status == LEDGER_TIMEOUT && (code == REASON_TIME_LIMIT || code == REASON_TIME_LIMIT_KILLED))
         return print_format("it hit its time limit after %s",
                             print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text);
-    const char *status =
-        row->status == LEDGER_FAILED && row->reason[0] ? "" : ledger_status_text(row->status);
-    struct print_text how =
-        print_format("%s%s%s%s", status, status[0] && row->reason[0] ? ", " : "", row->reason, gloss(row));
+    const char *status = row->status == LEDGER_FAILED && code ? "" : ledger_status_text(row->status);
+    struct print_text how = print_format("%s%s%s%s", status, status[0] && code ? ", " : "",
+                                         checkup_text(checkup, row->reason).text, gloss(row));
     name_trim(how.text);
     return how;
 }
@@ -158,7 +156,7 @@ void fail_check_job(struct checkup *checkup, const struct chart *chart)
     if (!row)
         return;
     const struct failures failures = count_failures(checkup, chart, row);
-    const bool still_fails = (chart->is_wrong && chart_has_failed(chart->last_status)) ||
+    const bool still_fails = (chart->is_wrong && ledger_status_is(chart->last_status, LEDGER_IS_FAILURE)) ||
                              reason_code(chart->problem) == REASON_SELF_PAUSED;
     const uint64_t count = still_fails ? failures.row_count : failures.count;
     const struct print_text line =
@@ -173,7 +171,7 @@ void fail_check_job(struct checkup *checkup, const struct chart *chart)
     const struct report_finding finding = {
         .kind = "failed", .needs_person = still_fails, .job = chart->job, .quote = line.text};
     report_add(&checkup->report, &finding, "%s failed %s,%s: %s%s", chart->name, when.text,
-               describe_where(chart, &failures).text, describe_how(row).text,
+               describe_where(chart, &failures).text, describe_how(checkup, row).text,
                still_fails                       ? describe_change(checkup, chart, &failures).text
                : chart->last_status == LEDGER_OK ? "; it has since recovered"
                                                  : "");

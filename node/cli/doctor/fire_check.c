@@ -1,13 +1,10 @@
 #include "node/cli/doctor/fire_check.h"
 
-#include <string.h>
+#include <stdlib.h>
 
 #include "crdt/stamp.h"
 #include "node/cli/doctor/host_check.h"
-#include "node/core/job/jobs.h"
-#include "node/core/ledger/streak.h"
 #include "proto/reason.h"
-#include "proto/text.h"
 
 // ---- what holds it now ----
 
@@ -16,36 +13,47 @@ bool fire_check_is_stuck(const struct chart *chart)
     if (chart->is_paused)
         return reason_code(chart->problem) == REASON_SELF_PAUSED;
     return chart->blocker || chart->missing ||
-           (chart->problem[0] && !text_starts_with(chart->problem, "blackout"));
+           (chart->problem[0] && reason_class(chart->problem) != REASON_CLASS_BLACKOUT);
 }
 
-// More came than it may run for (node/core/trigger); for the rest it fires.
-static bool is_overrun(const char *problem)
+// A job that hit a rate limit still runs for the triggers below the limit.
+static bool is_rate_limited(const char *problem)
 {
-    return strstr(problem, " an hour: ") || strstr(problem, "; `katydid runs ");
+    return reason_find(problem, REASON_EVENTS_QUEUED) || reason_find(problem, REASON_UPSTREAM_TOO_FREQUENT);
 }
 
-// Machines that are away or unfit have findings of their own; what no machine can mend is the definition's.
+static bool has_any(const char *problem, const enum reason_code *codes, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (reason_find(problem, codes[i]))
+            return true;
+    return false;
+}
+
+// Offline and degraded nodes have findings of their own. Any other problem lies in the job's definition.
 static void advise_problem(struct checkup *checkup, const struct chart *chart)
 {
-    static const char *const OF_MEMBERS[] = {" is away",       " is drained",    " has a full disk",
-                                             " takes no work", " was not heard", "clock",
-                                             "this version"};
+    static const enum reason_code OF_KEYS[] = {REASON_SIGNER_INVALID, REASON_SIGNER_REVOKED,
+                                               REASON_SIGNER_EXPIRED, REASON_SIGNER_POSTDATED};
+    static const enum reason_code OF_NODES[] = {REASON_NODE_OFFLINE,         REASON_NODE_DRAINED,
+                                                REASON_NODE_DISK_FULL,       REASON_NODE_UNAVAILABLE,
+                                                REASON_NODE_NOT_SEEN,        REASON_NODE_LACKS_ZONE,
+                                                REASON_NODE_CLOCK_UNTRUSTED, REASON_NODE_CLOCK_ERROR_UNKNOWN,
+                                                REASON_NODE_CLOCK_FAR_OFF,   REASON_NODE_CLOCK_IMPRECISE,
+                                                REASON_FEATURE_UNSUPPORTED,  REASON_ZONE_LOADING,
+                                                REASON_ZONE_INVALID};
     const char *problem = chart->problem;
-    bool is_of_members = false;
-    for (size_t i = 0; i < COUNT_OF(OF_MEMBERS); i++)
-        is_of_members |= strstr(problem, OF_MEMBERS[i]) != NULL;
     if (reason_code(problem) == REASON_SELF_PAUSED)
         report_command(&checkup->report, "katydid resume %s", chart->name);
-    else if (text_starts_with(problem, "blackout"))
+    else if (reason_class(problem) == REASON_CLASS_BLACKOUT)
         report_command(&checkup->report, "katydid next %s", chart->name);
-    else if (is_overrun(problem))
+    else if (is_rate_limited(problem))
         report_command(&checkup->report, "katydid runs %s", chart->name);
-    else if (strstr(problem, "tzdata"))
+    else if (reason_find(problem, REASON_ZONE_UNKNOWN) || reason_find(problem, REASON_NO_NODE_KNOWS_ZONE))
         host_check_advise_zones(checkup);
-    else if (reason_code(problem) == REASON_JOB_DENIED && strstr(problem, "signer"))
+    else if (has_any(problem, OF_KEYS, COUNT_OF(OF_KEYS)))
         report_command(&checkup->report, "katydid key list");
-    else if (is_of_members || strstr(problem, "time zone"))
+    else if (has_any(problem, OF_NODES, COUNT_OF(OF_NODES)))
         report_command(&checkup->report, "katydid members");
     else
         report_command(&checkup->report, "katydid edit %s", chart->name);
@@ -95,7 +103,7 @@ static void tell_standing(struct checkup *checkup, const struct trust *trust, co
                    chart->alike_count
                        ? print_format(" and %s", print_count(chart->alike_count, "more job").text).text
                        : "",
-                   is_overrun(chart->problem) ? "hit a rate limit" : "will not run",
+                   is_rate_limited(chart->problem) ? "hit a rate limit" : "will not run",
                    checkup_text(checkup, chart->problem).text);
         advise_problem(checkup, chart);
     } else if (chart->missing) {
@@ -125,13 +133,12 @@ static enum hindrance hindrance_of(const struct control_run *row)
 {
     if (row->status == LEDGER_DENIED || row->status == LEDGER_BLOCKED)
         return row->status == LEDGER_DENIED ? DENIED : BLOCKED;
+    const enum reason_class class = reason_class(row->reason);
     if (row->status == LEDGER_MISSED)
-        return text_starts_with(row->reason, "no node was there") ? ALL_OFF : MISSED;
-    if (text_starts_with(row->reason, "busy"))
-        return BUSY;
-    return text_starts_with(row->reason, "paused")     ? PAUSED
-           : text_starts_with(row->reason, "blackout") ? BLACKOUT
-                                                       : SKIPPED;
+        return class == REASON_CLASS_NO_NODE ? ALL_OFF : MISSED;
+    if (class == REASON_CLASS_PAUSED || class == REASON_CLASS_SELF_PAUSED)
+        return PAUSED;
+    return class == REASON_CLASS_BUSY ? BUSY : class == REASON_CLASS_BLACKOUT ? BLACKOUT : SKIPPED;
 }
 
 struct tally { // of due times with one hindrance
@@ -149,31 +156,28 @@ static const struct control_run *find_running(const struct chart *chart, int64_t
     return NULL;
 }
 
-static struct print_text explain_busy(const struct checkup *checkup, const struct control_run *running)
+static char *explain_busy(const struct checkup *checkup, const struct control_run *running)
 {
     const bool goes_on = running->status == LEDGER_OPEN;
     const int64_t span_ms = (goes_on ? checkup->now_ms : running->ended_ms) - running->started_ms;
-    return print_format("the previous run (due %s) %s %s", checkup_time(checkup, running->due_ms).text,
-                        goes_on ? "has been running for" : "took", print_duration(MAX_OF(span_ms, 0)).text);
+    return print_new("the previous run (due %s) %s %s", checkup_time(checkup, running->due_ms).text,
+                     goes_on ? "has been running for" : "took", print_duration(MAX_OF(span_ms, 0)).text);
 }
 
-// "": its reason says it best.
-static struct print_text explain(const struct chart *chart, const struct control_run *row,
-                                 enum hindrance hindrance)
+// Returns why the occurrence did not run, in a new string.
+static char *explain(const struct checkup *checkup, const struct chart *chart, const struct control_run *row,
+                     enum hindrance hindrance)
 {
-    const char *given_up = strstr(row->reason, " had claimed it and gave it up");
-    struct print_text text = {""};
+    const char *node = hindrance == DENIED                      ? row->node
+                       : hindrance == SKIPPED && chart->is_each ? row->owner
+                                                                : "";
     if (hindrance == ALL_OFF)
-        text = print_format("all eligible nodes were offline until it was too late to catch up");
-    else if (given_up)
-        text = print_format("the agent of %.*s was down or suspended until it was too late",
-                            (int)(given_up - row->reason), row->reason);
-    else if (hindrance == DENIED && row->node[0])
-        text = print_format("on %s, %s", row->node, row->reason);
-    else if (hindrance == SKIPPED && chart->is_each && row->owner[0])
-        text = print_format("on %s, %s", row->owner, row->reason);
-    name_trim(text.text);
-    return text;
+        return print_new("all eligible nodes were offline until it was too late to catch up");
+    if (reason_code(row->reason) == REASON_CLAIM_ABANDONED)
+        return print_new("the agent of %s was down or suspended until it was too late",
+                         reason_string(row->reason, "node").text);
+    return print_new("%s%s%s%s", node[0] ? "on " : "", node, node[0] ? ", " : "",
+                     checkup_text(checkup, row->reason).text);
 }
 
 static void tell_tally(struct checkup *checkup, const struct chart *chart, enum hindrance hindrance,
@@ -186,10 +190,11 @@ static void tell_tally(struct checkup *checkup, const struct chart *chart, enum 
                                            .needs_person = chart->is_wrong &&
                                                            chart->last_status == row->status &&
                                                            row->last_due_ms >= chart->last_due_ms};
-    const struct print_text cause = running ? explain_busy(checkup, running) : explain(chart, row, hindrance);
+    char *cause = running ? explain_busy(checkup, running) : explain(checkup, chart, row, hindrance);
     report_add(&checkup->report, &finding, "%s did not run %sat %s: %s", chart->name,
                tally.count > 1 ? print_format("%llu times, last ", (unsigned long long)tally.count).text : "",
-               checkup_time(checkup, row->last_due_ms).text, cause.text[0] ? cause.text : row->reason);
+               checkup_time(checkup, row->last_due_ms).text, cause);
+    free(cause);
     if (running && running->status == LEDGER_OPEN && !running->part_count)
         chart_advise_logs(checkup, running);
     else if (hindrance == ALL_OFF && finding.needs_person)
@@ -204,7 +209,7 @@ static bool is_told(const struct chart *chart, enum hindrance hindrance)
     if (hindrance == PAUSED)
         return chart->is_paused;
     if (hindrance == BLACKOUT)
-        return text_starts_with(chart->problem, "blackout");
+        return reason_class(chart->problem) == REASON_CLASS_BLACKOUT;
     return (hindrance == DENIED || hindrance == BLOCKED) && chart->problem[0] && fire_check_is_stuck(chart);
 }
 
@@ -213,7 +218,8 @@ void fire_check_job(struct checkup *checkup, const struct trust *trust, const st
     struct tally tallies[HINDRANCE_COUNT] = {0};
     tell_standing(checkup, trust, chart);
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
-        if (row->is_part || !chart_has_not_fired(row->status) || !chart_is_of_interest(chart, checkup, row))
+        if (row->is_part || !ledger_status_is(row->status, LEDGER_IS_NOT_RUN) ||
+            !chart_is_of_interest(chart, checkup, row))
             continue;
         struct tally *tally = &tallies[hindrance_of(row)];
         tally->newest = tally->newest ? tally->newest : row;

@@ -135,7 +135,7 @@ static enum urgency urgency_of(const struct chart *chart)
 // Its owner may know more than those who keep its runs.
 static void tell_wrong(struct checkup *checkup, const struct chart *chart)
 {
-    const char *kind = chart_has_failed(chart->last_status) ? "failed" : "not_fired";
+    const char *kind = ledger_status_is(chart->last_status, LEDGER_IS_FAILURE) ? "failed" : "not_fired";
     report_add(&checkup->report,
                &(struct report_finding){.kind = kind, .needs_person = true, .job = chart->job},
                "the last run of %s, due %s, %s", chart->name, checkup_time(checkup, chart->last_due_ms).text,

@@ -105,17 +105,19 @@ static struct print_text find_cause(struct checkup *checkup, const struct chart 
     return print_format("no cause was recorded; the machine may have been overloaded");
 }
 
-// The reason of a run ends with what it waited for (node/core/schedule/admission.h).
+// Reports a run that was late because it was queued. The last clauses of its reason say what it waited for.
 static void tell_queued(struct checkup *checkup, const struct chart *chart, const struct control_run *row,
                         const char *head)
 {
     const struct report_finding finding = {.kind = "late", .job = chart->job};
-    const char *waited = strstr(row->reason, "waited ");
-    if (waited && strstr(waited, " for group "))
-        report_add(&checkup->report, &finding, "%s: it %s", head, waited);
+    const char *for_group = reason_find(row->reason, REASON_WAITED_FOR_GROUP);
+    const char *behind = reason_find(row->reason, REASON_WAITED_BEHIND);
+    const char *waited = behind ? behind : reason_find(row->reason, REASON_WAITED_IN_QUEUE);
+    if (for_group)
+        report_add(&checkup->report, &finding, "%s: it %s", head, reason_text(for_group).text);
     else
         report_add(&checkup->report, &finding, "%s: %s was at capacity%s%s", head, row->node,
-                   waited ? "; it " : "", waited ? waited : "");
+                   waited ? "; it " : "", reason_text(waited).text);
     report_command(&checkup->report, "katydid timeline --since %lldm",
                    (long long)((checkup->now_ms - row->due_ms) / 60000 + 1));
 }

@@ -3,9 +3,7 @@
 #include <string.h>
 
 #include "node/core/calendar/calendar.h"
-#include "node/core/calendar/instant.h"
 #include "node/core/calendar/text/wall_time.h"
-#include "node/core/calendar/trigger_error.h"
 
 static struct print_text print_near(const struct zone *zone, int64_t at_ms, int64_t now_ms, bool is_exact)
 {
@@ -38,35 +36,6 @@ struct print_text local_time_of_day(const struct zone *zone, int64_t at_ms)
 {
     struct wall_time wall = wall_time_of(zone, at_ms);
     return print_format("%02d:%02d:%02d.%d", wall.hour, wall.minute, wall.second, wall.millisecond / 100);
-}
-
-enum { PRINTED_SIZE = sizeof "2027-03-28T01:30:00.250Z" - 1 };
-
-static bool read_printed(const char *text, int64_t *ret_ms)
-{
-    struct instant instant;
-    struct trigger_error ignored;
-    if (strnlen(text, PRINTED_SIZE) < PRINTED_SIZE || text[PRINTED_SIZE - 1] != 'Z' || text[4] != '-' ||
-        !instant_parse(print_format("%.*s", PRINTED_SIZE, text).text, zone_utc(), &instant, &ignored))
-        return false;
-    *ret_ms = instant.ms;
-    return true;
-}
-
-char *local_time_in_text(const struct zone *zone, const char *text, int64_t now_ms)
-{
-    struct buffer out = {0};
-    int64_t at_ms;
-    while (*text) {
-        if (read_printed(text, &at_ms)) {
-            buffer_add_text(&out, local_time_short(zone, at_ms, now_ms).text);
-            text += PRINTED_SIZE;
-        } else {
-            buffer_add_u8(&out, (uint8_t)*text++);
-        }
-    }
-    buffer_add_u8(&out, 0);
-    return (char *)out.data;
 }
 
 struct reader_clock {

@@ -15,8 +15,6 @@ struct print_text local_time_exact(const struct zone *zone, int64_t at_ms, int64
 struct print_text local_time_long(const struct zone *zone, int64_t at_ms);
 // "02:29:58.0": the time of day, to a tenth of a second.
 struct print_text local_time_of_day(const struct zone *zone, int64_t at_ms);
-// A sentence of the agent, which knows no reader's zone, with its instants made short. free() it.
-char *local_time_in_text(const struct zone *zone, const char *text, int64_t now_ms);
 // Renders a packed reason with its times as local_time_short prints them.
 struct reason_text local_time_reason(const struct zone *zone, const char *packed, int64_t now_ms);
 // True when both lie on the same day of the zone's calendar.

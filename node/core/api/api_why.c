@@ -149,7 +149,7 @@ static struct reason end_entry(const struct history_run *run, const char *id)
         return reason_make(REASON_LOG_RUN_SIGNALED, outcome, run->signal, run->reason);
     if (run->exit_code < 0)
         return entry;
-    if (strncmp(run->reason, "exit ", 5) != 0)
+    if (reason_code(run->reason) != REASON_EXIT)
         entry = reason_make(REASON_LOG_RUN_EXITED, outcome, run->exit_code, run->reason);
     reason_append(&entry, run->output_bytes ? reason_make(REASON_LOG_HAS_OUTPUT, id).packed
                                             : REASON_CONST(LOG_NO_OUTPUT));

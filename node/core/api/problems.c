@@ -270,9 +270,16 @@ static void find_failures(const struct api *api, uint64_t asked_ms, struct found
     }
 }
 
+// Does the problem name its own remedy? All others are fixed by editing the job.
 static bool has_next_step(const char *problem)
 {
-    return strchr(reason_text(problem).text, '`') != NULL;
+    static const enum reason_code CODES[] = {REASON_SELF_PAUSED,    REASON_SIGNER_REVOKED,
+                                             REASON_SIGNER_EXPIRED, REASON_SIGNER_POSTDATED,
+                                             REASON_OWNER_TOO_OLD,  REASON_SEE_RUNS};
+    for (size_t i = 0; i < COUNT_OF(CODES); i++)
+        if (reason_find(problem, CODES[i]))
+            return true;
+    return false;
 }
 
 // Reports jobs that cannot run. A problem that another node reported is marked, because it may be forged.
