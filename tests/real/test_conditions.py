@@ -72,7 +72,7 @@ class Sensors(Conditions):
         waits = self.order("waits", "--when", 'command=test -e "$FLAG"', "--env", f"FLAG={flag}", "--wait-limit", "1h")
         self.wait_told("waits", "the condition command exited with 1")
         self.assertRegex(self.outcome("never", "--when", "command=echo no; exit 3", "--wait-limit", "2s"),
-                         r"^skipped: .* exits with 3|^missed: wait limit")  # the latter where the machine stalls
+                         r"^skipped: .* exited with 3|^missed: wait limit")  # the latter where the machine stalls
         self.assertFalse(self.one.ended("waits"))
         os.mkdir(flag)
         self.assertRegex(self.end_of("waits", waits), "^ok")

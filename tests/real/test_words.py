@@ -125,7 +125,7 @@ class Words(story.Story):
                  "well": ("run: [date]", None)}
         jobs = "".join(f"  {name}: {{every: 1w, {keys}}}\n" for name, (keys, _) in cases.items())
         said = one.run("apply", "-", "--user", user, stdin=f"katydid: 1\njobs:\n{jobs}").stderr
-        notes = dict(line.split(": ", 2)[1:] for line in said.splitlines() if "far is not in the fleet" not in line)
+        notes = dict(line.split(": ", 2)[1:] for line in said.splitlines() if "far is no member" not in line)
         self.assertEqual(set(notes), {name for name, (_, note) in cases.items() if note})
         for name, note in notes.items():
             self.assertIn(cases[name][1], note)
