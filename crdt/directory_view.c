@@ -38,7 +38,7 @@ static int compare_name(const void *left, const void *right)
 
 void directory_settle_names(struct directory *directory)
 {
-    struct directory_node **nodes = base_alloc(directory->nodes.count + 1, sizeof *nodes);
+    AUTO_FREE struct directory_node **nodes = base_alloc(directory->nodes.count + 1, sizeof *nodes);
     size_t count = 0;
     for (struct directory_node *node = tree_find_first(&directory->nodes); node;
          node = tree_find_after(&directory->nodes, &node->id)) {
@@ -49,7 +49,6 @@ void directory_settle_names(struct directory *directory)
     qsort(nodes, count, sizeof *nodes, compare_name);
     for (size_t i = 1; i < count; i++)
         nodes[i - 1]->has_lost_name = strcmp(nodes[i - 1]->name, nodes[i]->name) == 0;
-    free(nodes);
 }
 
 // --- proof -------------------------------------------------------------------

@@ -336,7 +336,7 @@ static bool is_settled(const struct authority_log *log, const struct table_recor
 static enum permission record_judge(const struct authority_log *log, const struct table_record *record)
 {
     const struct envelope envelope = table_record_envelope(record);
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct table_record_reading reading;
     if (is_settled(log, record, &envelope.signer))
         return PERMISSION_GRANTED;
@@ -344,9 +344,7 @@ static enum permission record_judge(const struct authority_log *log, const struc
     assert(outcome == 0);
     struct permission_request request = table_record_request(&reading);
     request.record = &record->id.hash;
-    enum permission permission = permission_judge(log, &envelope.signer, &request);
-    arena_deinit(&arena);
-    return permission;
+    return permission_judge(log, &envelope.signer, &request);
 }
 
 void table_recheck(struct table *table, const struct authority_log *log)

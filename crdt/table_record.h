@@ -11,8 +11,6 @@
 #include "proto/change.h"
 #include "proto/definition.h"
 
-struct table_job;
-
 enum table_record_kind {
     TABLE_RECORD_DEFINITION = 1,
     TABLE_RECORD_PAUSE,

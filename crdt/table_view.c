@@ -90,12 +90,11 @@ static void sort_listed(struct table *table)
     table->sorted_count = table->listed_count;
     if (!old || !count)
         return;
-    struct reconcile_item *came = base_copy(items + old, count * sizeof *items);
+    AUTO_FREE struct reconcile_item *came = base_copy(items + old, count * sizeof *items);
     for (size_t at = old + count; count;) {
         bool is_old_later = old && reconcile_item_compare(&items[old - 1], &came[count - 1]) > 0;
         items[--at] = is_old_later ? items[--old] : came[--count];
     }
-    free(came);
 }
 
 struct reconcile_view table_live(struct table *table)

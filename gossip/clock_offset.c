@@ -46,13 +46,12 @@ static int ascending(const void *a, const void *b)
 
 int64_t clock_offset_median_ms(const struct clock_offset *const *offsets, size_t count, int64_t near_ms)
 {
-    int64_t *values = base_alloc(count + 1, sizeof *values);
+    AUTO_FREE int64_t *values = base_alloc(count + 1, sizeof *values);
     size_t known = 0;
     for (size_t i = 0; i < count; i++)
         if (offsets[i]->known)
             values[known++] = offsets[i]->offset_ms;
     qsort(values, known, sizeof *values, ascending);
     int64_t low = known ? values[(known - 1) / 2] : 0, high = known ? values[known / 2] : 0;
-    free(values);
     return llabs(low - near_ms) <= llabs(high - near_ms) ? low : high;
 }

@@ -82,11 +82,10 @@ static void parcel_add_load(struct parcel *parcel)
 
 static void parcel_add_alive(struct parcel *parcel, const struct node_id *about, struct bytes envelope)
 {
-    struct buffer item = {0};
+    CLEANUP(buffer_deinit) struct buffer item = {0};
     buffer_add_u8(&item, vouch_of(parcel->gossip, about));
     buffer_add(&item, envelope.data, envelope.size);
     parcel_add(parcel, RUMOR_ALIVE, buffer_view(&item));
-    buffer_deinit(&item);
 }
 
 static void parcel_put(void *context, const struct rumor *rumor)
@@ -113,7 +112,7 @@ static size_t parcel_add_rumors(struct parcel *parcel, bool is_continued)
 
 static void parcel_send(struct parcel *parcel)
 {
-    struct buffer wire = {0};
+    CLEANUP(buffer_deinit) struct buffer wire = {0};
     parcel->packet.items = buffer_view(&parcel->items);
     packet_encode(&parcel->packet, &wire);
     if (parcel->packet.type == PACKET_PING && !parcel->stop.over_stream && wire.size > PACKET_SMALL_SIZE_MAX)
@@ -124,7 +123,6 @@ static void parcel_send(struct parcel *parcel)
                                                                  .over_stream = parcel->stop.over_stream,
                                                                  .is_elsewhere = parcel->stop.is_elsewhere,
                                                                  .data = buffer_view(&wire)});
-    buffer_deinit(&wire);
     buffer_deinit(&parcel->items);
 }
 

@@ -570,7 +570,7 @@ struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider, 
     const struct members *members = &gossip->members;
     const struct members_node *self = members_find(members, &members->self);
     const struct clock_offset own = {.known = true};
-    const struct clock_offset **offsets = base_alloc(members->count + 1, sizeof *offsets);
+    AUTO_FREE const struct clock_offset **offsets = base_alloc(members->count + 1, sizeof *offsets);
     struct gossip_clock clock = {0};
     size_t count = 0;
     bool any_kept = false;
@@ -591,6 +591,5 @@ struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider, 
     if (count && !is_outsider && (!any_kept || (self && self->clock_kept)))
         offsets[count++] = &own;
     clock.offset_ms = clock_offset_median_ms(offsets, count, near_ms);
-    free(offsets);
     return clock;
 }

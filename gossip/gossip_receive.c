@@ -40,8 +40,7 @@ static void deliver(struct gossip *gossip, const struct node_id *from, const str
 static void hear_alive(struct gossip *gossip, const struct node_id *from, const struct packet_item *item)
 {
     struct envelope envelope;
-    struct reader reader;
-    reader_init(&reader, item->data);
+    struct reader reader = reader_of(item->data);
     uint8_t units = reader_u8(&reader);
     if (envelope_parse(reader.rest, &envelope) != 0 || envelope.kind != ENVELOPE_ALIVE)
         return;

@@ -108,10 +108,7 @@ bool members_is_trusted(const struct members_node *node)
 const struct members_accusation *members_find_accusation(const struct members_node *node,
                                                          const struct node_id *accuser)
 {
-    for (size_t i = 0; i < node->accusation_count; i++)
-        if (node_id_equal(&node->accusations[i].accuser, accuser))
-            return &node->accusations[i];
-    return NULL;
+    return FIND_BY(node->accusations, node->accusation_count, accuser, accuser);
 }
 
 void members_drop_accusations(struct members_node *node)

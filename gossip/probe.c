@@ -64,18 +64,12 @@ bool probe_next(struct probe *probe, struct probe_action *ret_action)
 
 static struct probe_pending *find_target(const struct probe *probe, const struct node_id *target)
 {
-    for (size_t i = 0; i < probe->pending_count; i++)
-        if (node_id_equal(&probe->pending[i].target, target))
-            return &probe->pending[i];
-    return NULL;
+    return FIND_BY(probe->pending, probe->pending_count, target, target);
 }
 
 static struct probe_pending *find_sequence(const struct probe *probe, uint32_t sequence)
 {
-    for (size_t i = 0; i < probe->pending_count; i++)
-        if (probe->pending[i].sequence == sequence)
-            return &probe->pending[i];
-    return NULL;
+    return FIND_BY(probe->pending, probe->pending_count, sequence, &sequence);
 }
 
 bool probe_is_pending(const struct probe *probe, const struct node_id *target)

@@ -9,8 +9,6 @@
 #include "proto/bytes.h"
 #include "proto/limits.h"
 
-struct arena_block;
-
 struct arena {
     struct arena_block *blocks; // owned
     size_t used;                // bytes handed out

@@ -57,3 +57,16 @@ void *base_grow(void *array, size_t *capacity, size_t wanted, size_t size)
     *capacity = next;
     return base_resize(array, next, size);
 }
+
+void base_free_at(void *address_of_pointer)
+{
+    free(*(void **)address_of_pointer);
+}
+
+void *base_find(const struct base_column *column, size_t count, const void *key, size_t key_size)
+{
+    for (size_t offset = 0; offset < count * column->stride; offset += column->stride)
+        if (memcmp((const char *)column->first + offset, key, key_size) == 0)
+            return (void *)((uintptr_t)column->array + offset);
+    return NULL;
+}

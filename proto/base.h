@@ -47,6 +47,27 @@ void *base_copy(const void *data, size_t size) WARN_UNUSED;
 
 void *base_grow(void *array, size_t *capacity, size_t wanted, size_t size) WARN_UNUSED;
 
+// CLEANUP(f) before the declaration of a local variable calls f(&variable) when the variable goes out of
+// scope, after any return value has been computed. AUTO_FREE does the same with free(pointer). The variable
+// must have an initializer.
+#define CLEANUP(function) __attribute__((cleanup(function)))
+#define AUTO_FREE         CLEANUP(base_free_at)
+void base_free_at(void *address_of_pointer);
+
+// Linear search: the first element of `array` whose `member` equals `*key` byte for byte, or NULL. The member
+// must have no padding. The pointer comparison is not evaluated; it makes the compiler check the key's type.
+#define FIND_BY(array, count, member, key)                                                                   \
+    ((void)sizeof(&(array)->member == (key)),                                                                \
+     (count) ? base_find(&(struct base_column){array, &(array)->member, sizeof *(array)}, count, key,        \
+                         sizeof *(key))                                                                      \
+             : NULL)
+struct base_column {
+    const void *array;
+    const void *first; // the member in the first element
+    size_t stride;     // size of one element, in bytes
+};
+void *base_find(const struct base_column *column, size_t count, const void *key, size_t key_size);
+
 // Arrays that grow: a pointer, and the capacity that goes with it, which doubles. The array may move.
 #define GROW(array, wanted, capacity) ((array) = base_grow((array), &(capacity), (wanted), sizeof *(array)))
 // Makes room for one more, counts it, and points to it; what is in it is not defined.

@@ -92,9 +92,9 @@ struct bytes buffer_view(const struct buffer *buffer)
     return (struct bytes){buffer->data, buffer->size};
 }
 
-void reader_init(struct reader *reader, struct bytes input)
+struct reader reader_of(struct bytes input)
 {
-    *reader = (struct reader){.rest = input};
+    return (struct reader){.rest = input};
 }
 
 struct bytes reader_bytes(struct reader *reader, size_t size)

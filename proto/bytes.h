@@ -59,7 +59,7 @@ void buffer_add_u64(struct buffer *buffer, uint64_t value);
 void buffer_drop_front(struct buffer *buffer, size_t size);
 struct bytes buffer_view(const struct buffer *buffer); // valid until the buffer changes
 
-void reader_init(struct reader *reader, struct bytes input);
+struct reader reader_of(struct bytes input);
 uint8_t reader_u8(struct reader *reader);
 uint16_t reader_u16(struct reader *reader);
 uint32_t reader_u32(struct reader *reader);

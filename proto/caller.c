@@ -11,9 +11,8 @@ void caller_encode(const struct caller *caller, struct buffer *out)
 
 int caller_decode(struct bytes payload, struct caller *ret)
 {
-    struct reader reader;
     struct caller caller;
-    reader_init(&reader, payload);
+    struct reader reader = reader_of(payload);
     reader_copy(&reader, caller.id.b, sizeof caller.id.b);
     reader_copy(&reader, caller.signature.b, sizeof caller.signature.b);
     if (reader.failed)
@@ -33,15 +32,12 @@ static struct buffer signed_bytes(struct bytes stream_hash)
 
 void caller_sign(struct caller *caller, struct bytes stream_hash, const struct secret_key *node)
 {
-    struct buffer bytes = signed_bytes(stream_hash);
+    CLEANUP(buffer_deinit) struct buffer bytes = signed_bytes(stream_hash);
     crypto_sign_detached(caller->signature.b, NULL, bytes.data, bytes.size, node->b);
-    buffer_deinit(&bytes);
 }
 
 bool caller_verify(const struct caller *caller, struct bytes stream_hash, const struct public_key *node)
 {
-    struct buffer bytes = signed_bytes(stream_hash);
-    bool holds = crypto_sign_verify_detached(caller->signature.b, bytes.data, bytes.size, node->b) == 0;
-    buffer_deinit(&bytes);
-    return holds;
+    CLEANUP(buffer_deinit) struct buffer bytes = signed_bytes(stream_hash);
+    return crypto_sign_verify_detached(caller->signature.b, bytes.data, bytes.size, node->b) == 0;
 }

@@ -303,7 +303,7 @@ void codec_read(struct codec *codec, const struct codec_record *record, const vo
 
 int codec_decode(const struct codec_record *record, struct bytes body, struct arena *arena, void *ret)
 {
-    struct arena scratch = {0};
+    CLEANUP(arena_deinit) struct arena scratch = {0};
     struct codec codec = {.arena = arena, .failed = true};
     if (record->body_most && body.size > record->body_most)
         return CODEC_MALFORMED;
@@ -312,15 +312,13 @@ int codec_decode(const struct codec_record *record, struct bytes body, struct ar
     const ProtobufCMessage *message =
         protobuf_c_message_unpack(record->descriptor, &allocator, body.size, body.data);
     if (message && (!record->is_exact || codec_is_exact(message))) {
-        void *out = base_alloc(1, record->size);
+        AUTO_FREE void *out = base_alloc(1, record->size);
         codec.failed = false;
         arena_allow(arena, body.size);
         codec_read(&codec, record, message, out);
         if (!codec.failed)
             memcpy(ret, out, record->size);
-        free(out);
     }
-    arena_deinit(&scratch);
     return codec.failed ? CODEC_MALFORMED : 0;
 }
 
@@ -399,10 +397,9 @@ static void codec_append(ProtobufCBuffer *sink, size_t size, const uint8_t *data
 
 void codec_encode(const struct codec_record *record, const void *in, struct buffer *out)
 {
-    struct arena room = {0};
+    CLEANUP(arena_deinit) struct arena room = {0};
     struct codec_sink sink = {{codec_append}, out};
     protobuf_c_message_pack_to_buffer(codec_write(record, record->descriptor, in, &room), &sink.base);
-    arena_deinit(&room);
 }
 
 static const struct codec_field LABEL[] = {

@@ -41,8 +41,6 @@ enum codec_rule {
     CODEC_IS_PART,     // a message in this one: a struct in the struct
 };
 
-struct codec_record;
-
 struct codec_field {
     uint16_t number; // as in the .proto file
     enum codec_rule rule;

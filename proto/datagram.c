@@ -105,7 +105,7 @@ static void seal_established(struct datagram_local *local, struct datagram_peer 
 static void seal_first(struct datagram_local *local, struct datagram_peer *peer, struct bytes payload,
                        struct buffer *out)
 {
-    struct buffer plain = {0};
+    CLEANUP(buffer_deinit) struct buffer plain = {0};
     size_t start = out->size;
     buffer_add_u8(out, DATAGRAM_FIRST);
     buffer_add(out, local->id.b, NODE_ID_SIZE);
@@ -115,7 +115,6 @@ static void seal_first(struct datagram_local *local, struct datagram_peer *peer,
     buffer_add_u32(&plain, peer->index);
     buffer_add(&plain, payload.data, payload.size);
     seal_numbered(out, start, peer->send_key, local->sequence, buffer_view(&plain));
-    buffer_deinit(&plain);
 }
 
 int datagram_seal(struct datagram_local *local, struct datagram_peer *peer, struct bytes payload,
@@ -140,7 +139,7 @@ void datagram_ask(struct datagram_local *local, struct datagram_peer *peer,
                   struct buffer *out)
 {
     static const uint8_t padding[QUESTION_PADDING_SIZE];
-    struct buffer plain = {0};
+    CLEANUP(buffer_deinit) struct buffer plain = {0};
     size_t start = out->size;
     if (!peer->asked)
         peer->question = *question;
@@ -153,14 +152,13 @@ void datagram_ask(struct datagram_local *local, struct datagram_peer *peer,
     buffer_add(out, local->id.b, NODE_ID_SIZE);
     buffer_add(out, nonce->b, DATAGRAM_NONCE_SIZE);
     seal_hello(local, peer, buffer_view(&plain), out, start);
-    buffer_deinit(&plain);
 }
 
 // The answer to a question named `question` by a peer that wants its answer at `index`.
 static int answer(struct datagram_local *local, struct datagram_peer *peer, struct reader *question,
                   const struct datagram_nonce *nonce, struct buffer *out)
 {
-    struct buffer plain = {0};
+    CLEANUP(buffer_deinit) struct buffer plain = {0};
     size_t start = out->size;
     struct bytes name = reader_bytes(question, DATAGRAM_QUESTION_SIZE);
     uint32_t index = reader_u32(question);
@@ -176,7 +174,6 @@ static int answer(struct datagram_local *local, struct datagram_peer *peer, stru
     buffer_add_u32(out, index);
     buffer_add(out, nonce->b, DATAGRAM_NONCE_SIZE);
     seal_hello(local, peer, buffer_view(&plain), out, start);
-    buffer_deinit(&plain);
     return 0;
 }
 
@@ -185,9 +182,8 @@ static int answer(struct datagram_local *local, struct datagram_peer *peer, stru
 static int receive_sealed(struct datagram_local *local, struct bytes packet, struct buffer *out,
                           struct datagram_received *ret_received)
 {
-    struct reader reader;
     uint8_t plain[LIMIT_DATAGRAM_SIZE_MAX];
-    reader_init(&reader, packet);
+    struct reader reader = reader_of(packet);
     reader_u8(&reader);
     struct datagram_peer *peer = datagram_local_find_index(local, reader_u32(&reader));
     uint64_t sequence = reader_u64(&reader);
@@ -250,11 +246,10 @@ static bool open_first(const struct datagram_local *local, struct datagram_peer 
 static int receive_first(struct datagram_local *local, struct bytes packet, struct buffer *out,
                          struct datagram_received *ret_received)
 {
-    struct reader reader;
     struct node_id id;
     struct first first;
     uint8_t plain[LIMIT_DATAGRAM_SIZE_MAX];
-    reader_init(&reader, packet);
+    struct reader reader = reader_of(packet);
     reader_u8(&reader);
     reader_copy(&reader, id.b, sizeof id.b);
     reader_copy(&reader, first.session.b, sizeof first.session.b);
@@ -264,7 +259,7 @@ static int receive_first(struct datagram_local *local, struct bytes packet, stru
         return DATAGRAM_UNKNOWN_PEER;
     if (!open_first(local, peer, &first, packet, plain))
         return DATAGRAM_FORGED;
-    reader_init(&reader, bytes_of(plain, packet.size - FIRST_HEADER_SIZE - DATAGRAM_TAG_SIZE));
+    reader = reader_of(bytes_of(plain, packet.size - FIRST_HEADER_SIZE - DATAGRAM_TAG_SIZE));
     first.answer_number = reader_u64(&reader);
     first.index = reader_u32(&reader);
     int outcome = judge_first(local, peer, &first);
@@ -279,7 +274,6 @@ static int receive_question(struct datagram_local *local, struct bytes packet,
                             const struct datagram_nonce *nonce, struct buffer *out,
                             struct datagram_received *ret_received)
 {
-    struct reader reader;
     struct node_id id;
     uint8_t plain[QUESTION_PLAIN_SIZE];
     memcpy(id.b, packet.data + 1, sizeof id.b);
@@ -287,7 +281,7 @@ static int receive_question(struct datagram_local *local, struct bytes packet,
     int outcome = open_hello(local, peer, packet, QUESTION_HEADER_SIZE, plain);
     if (outcome)
         return outcome;
-    reader_init(&reader, bytes_of(plain + 1, sizeof plain - 1));
+    struct reader reader = reader_of(bytes_of(plain + 1, sizeof plain - 1));
     outcome = answer(local, peer, &reader, nonce, out);
     if (outcome == 0)
         *ret_received = (struct datagram_received){.kind = DATAGRAM_QUESTION, .peer = peer};
@@ -297,15 +291,14 @@ static int receive_question(struct datagram_local *local, struct bytes packet,
 static int receive_answer(struct datagram_local *local, struct bytes packet,
                           struct datagram_received *ret_received)
 {
-    struct reader reader;
     struct datagram_session session;
     uint8_t plain[ANSWER_PLAIN_SIZE];
-    reader_init(&reader, bytes_of(packet.data + 1, packet.size - 1));
+    struct reader reader = reader_of(bytes_of(packet.data + 1, packet.size - 1));
     struct datagram_peer *peer = datagram_local_find_index(local, reader_u32(&reader));
     int outcome = open_hello(local, peer, packet, ANSWER_HEADER_SIZE, plain);
     if (outcome)
         return outcome;
-    reader_init(&reader, bytes_of(plain + 1, sizeof plain - 1));
+    reader = reader_of(bytes_of(plain + 1, sizeof plain - 1));
     struct bytes name = reader_bytes(&reader, DATAGRAM_QUESTION_SIZE);
     if (!peer->asked || memcmp(name.data, peer->question.b, name.size) != 0)
         return DATAGRAM_UNASKED;

@@ -279,11 +279,9 @@ CODEC_FUNCTIONS(definition, struct definition, DEFINITION);
 
 static struct hash definition_hash(const char *tag, const struct definition *definition)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     definition_encode(definition, &body);
-    struct hash hash = hash_tagged(tag, buffer_view(&body));
-    buffer_deinit(&body);
-    return hash;
+    return hash_tagged(tag, buffer_view(&body));
 }
 
 const char *definition_find_unmet_need(const struct definition *definition)

@@ -31,8 +31,7 @@ static size_t envelope_body_max(uint8_t kind)
 int envelope_parse(struct bytes input, struct envelope *ret_envelope)
 {
     struct envelope envelope = {.whole = input};
-    struct reader reader;
-    reader_init(&reader, input);
+    struct reader reader = reader_of(input);
     envelope.kind = reader_u8(&reader);
     envelope.version = reader_u8(&reader);
     if (reader.failed)
@@ -106,7 +105,7 @@ int envelope_verify_next(const struct envelope *envelope, const struct fleet_id 
     struct node_id signer = node_id_of(key);
     if (!node_id_equal(&signer, &envelope->signer))
         return ENVELOPE_WRONG_SIGNER;
-    struct buffer message = {0};
+    CLEANUP(buffer_deinit) struct buffer message = {0};
     struct envelope_group group = {.key = *key, .signature = envelope->signature};
     envelope_signed_bytes(envelope, fleet, key, &message);
     bool is_grouped = envelope->proof.size > 0;
@@ -119,7 +118,6 @@ int envelope_verify_next(const struct envelope *envelope, const struct fleet_id 
     if (!is_grouped || memcmp(&group, last, sizeof group) != 0)
         holds =
             holds && crypto_sign_verify_detached(group.signature.b, message.data, message.size, key->b) == 0;
-    buffer_deinit(&message);
     if (!holds)
         return ENVELOPE_FORGED;
     if (is_grouped)
@@ -139,11 +137,9 @@ int envelope_verify(const struct envelope *envelope, const struct fleet_id *flee
 struct record_id envelope_id(const struct envelope *envelope, const struct fleet_id *fleet,
                              const struct public_key *key)
 {
-    struct buffer message = {0};
+    CLEANUP(buffer_deinit) struct buffer message = {0};
     envelope_signed_bytes(envelope, fleet, key, &message);
-    struct record_id id = envelope_hash(buffer_view(&message));
-    buffer_deinit(&message);
-    return id;
+    return envelope_hash(buffer_view(&message));
 }
 
 static void sign(const struct envelope_signer *signer, struct bytes message, struct signature *ret)
@@ -173,11 +169,10 @@ struct record_id envelope_sign(const struct envelope_signer *signer, enum envelo
         .signer = node_id_of(&signer->key),
         .body = body,
     };
-    struct buffer message = {0};
+    CLEANUP(buffer_deinit) struct buffer message = {0};
     envelope_signed_bytes(&envelope, &signer->fleet, &signer->key, &message);
     sign(signer, buffer_view(&message), &envelope.signature);
     struct record_id id = envelope_hash(buffer_view(&message));
-    buffer_deinit(&message);
     write(&envelope, out);
     return id;
 }
@@ -187,7 +182,7 @@ static void sign_group(const struct envelope_signer *signer, struct envelope_dra
 {
     struct hash tree[2 * ENVELOPE_GROUP_COUNT];
     struct envelope envelope = {.version = ENVELOPE_VERSION_GROUP, .signer = node_id_of(&signer->key)};
-    struct buffer message = {0};
+    CLEANUP(buffer_deinit) struct buffer message = {0};
     for (size_t i = 0; i < ENVELOPE_GROUP_COUNT; i++) {
         envelope.kind = (uint8_t)drafts[i].kind;
         envelope.body = buffer_view(drafts[i].record);
@@ -199,9 +194,8 @@ static void sign_group(const struct envelope_signer *signer, struct envelope_dra
         tree[i] = join(&tree[2 * i], &tree[2 * i + 1]);
     group_signed_bytes(&tree[1], &message);
     sign(signer, buffer_view(&message), &envelope.signature);
-    buffer_deinit(&message);
     for (size_t i = 0; i < ENVELOPE_GROUP_COUNT; i++) {
-        struct buffer body = *drafts[i].record;
+        CLEANUP(buffer_deinit) struct buffer body = *drafts[i].record;
         uint8_t proof[ENVELOPE_PROOF_SIZE] = {(uint8_t)i};
         for (size_t level = 0, at = ENVELOPE_GROUP_COUNT + i; at > 1; level++, at /= 2)
             memcpy(proof + 1 + level * HASH_SIZE, &tree[at ^ 1], HASH_SIZE);
@@ -210,7 +204,6 @@ static void sign_group(const struct envelope_signer *signer, struct envelope_dra
         envelope.proof = bytes_of(proof, sizeof proof);
         *drafts[i].record = (struct buffer){0};
         write(&envelope, drafts[i].record);
-        buffer_deinit(&body);
     }
 }
 
@@ -219,10 +212,9 @@ void envelope_sign_all(const struct envelope_signer *signer, struct envelope_dra
     for (; count >= ENVELOPE_GROUP_COUNT; drafts += ENVELOPE_GROUP_COUNT, count -= ENVELOPE_GROUP_COUNT)
         sign_group(signer, drafts);
     for (; count; drafts++, count--) {
-        struct buffer body = *drafts->record;
+        CLEANUP(buffer_deinit) struct buffer body = *drafts->record;
         *drafts->record = (struct buffer){0};
         drafts->id = envelope_sign(signer, drafts->kind, buffer_view(&body), drafts->record);
-        buffer_deinit(&body);
     }
 }
 

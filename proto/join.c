@@ -5,9 +5,8 @@
 
 int join_request_decode(struct bytes body, struct join_request *ret)
 {
-    struct reader reader;
     struct join_request request = {0};
-    reader_init(&reader, body);
+    struct reader reader = reader_of(body);
     reader_copy(&reader, request.node_key.b, sizeof request.node_key.b);
     struct bytes name = reader_bytes(&reader, reader_u8(&reader));
     uint8_t is_chosen = reader_u8(&reader);
@@ -45,19 +44,15 @@ static struct buffer signed_bytes(const struct join_request *request, struct byt
 void join_request_sign(struct join_request *request, struct bytes stream_hash, const struct secret_key *token,
                        const struct secret_key *node)
 {
-    struct buffer bytes = signed_bytes(request, stream_hash);
+    CLEANUP(buffer_deinit) struct buffer bytes = signed_bytes(request, stream_hash);
     crypto_sign_detached(request->by_token.b, NULL, bytes.data, bytes.size, token->b);
     crypto_sign_detached(request->by_node.b, NULL, bytes.data, bytes.size, node->b);
-    buffer_deinit(&bytes);
 }
 
 bool join_request_verify(const struct join_request *request, struct bytes stream_hash,
                          const struct public_key *token)
 {
-    struct buffer bytes = signed_bytes(request, stream_hash);
-    bool holds =
-        crypto_sign_verify_detached(request->by_token.b, bytes.data, bytes.size, token->b) == 0 &&
-        crypto_sign_verify_detached(request->by_node.b, bytes.data, bytes.size, request->node_key.b) == 0;
-    buffer_deinit(&bytes);
-    return holds;
+    CLEANUP(buffer_deinit) struct buffer bytes = signed_bytes(request, stream_hash);
+    return crypto_sign_verify_detached(request->by_token.b, bytes.data, bytes.size, token->b) == 0 &&
+           crypto_sign_verify_detached(request->by_node.b, bytes.data, bytes.size, request->node_key.b) == 0;
 }

@@ -185,8 +185,7 @@ void message_watch_encode(uint32_t lease_ms, struct buffer *out)
 
 int message_offer_decode(struct bytes body, struct message_offer *ret)
 {
-    struct reader reader;
-    reader_init(&reader, body);
+    struct reader reader = reader_of(body);
     uint64_t number = reader_u64(&reader);
     if (reader.failed || message_ids_decode(reader.rest, &ret->ids, &ret->count))
         return MESSAGE_MALFORMED;
@@ -202,11 +201,10 @@ void message_offer_encode(const struct message_offer *offer, struct buffer *out)
 
 int message_tell_decode(struct bytes body, struct message_tell *ret)
 {
-    struct reader reader;
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct ledger_claim *claims;
     size_t count;
-    reader_init(&reader, body);
+    struct reader reader = reader_of(body);
     uint8_t word = reader_u8(&reader), is_overdue = reader_u8(&reader);
     uint64_t since_ms = reader_u64(&reader);
     bool is_one = !reader.failed && word >= MESSAGE_TELL_OFFER && word <= MESSAGE_TELL_REFUSED &&
@@ -215,7 +213,6 @@ int message_tell_decode(struct bytes body, struct message_tell *ret)
                   claims->count == 1;
     if (is_one)
         *ret = (struct message_tell){(enum message_tell_word)word, is_overdue, (int64_t)since_ms, *claims};
-    arena_deinit(&arena);
     return is_one ? 0 : MESSAGE_MALFORMED;
 }
 

@@ -257,8 +257,7 @@ static int write_message(struct noise_handshake *handshake, struct bytes payload
 
 static int read_message(struct noise_handshake *handshake, struct bytes message, struct buffer *out)
 {
-    struct reader reader;
-    reader_init(&reader, message);
+    struct reader reader = reader_of(message);
     for (const enum token *token = pattern[handshake->message]; *token != NO_TOKEN; token++) {
         int outcome = read_token(handshake, *token, &reader);
         if (outcome)

@@ -82,8 +82,7 @@ void packet_encode(const struct packet *packet, struct buffer *out)
 
 bool packet_next_item(struct bytes *items, struct packet_item *ret_item)
 {
-    struct reader reader;
-    reader_init(&reader, *items);
+    struct reader reader = reader_of(*items);
     uint8_t class = reader_u8(&reader);
     struct bytes data = reader_bytes(&reader, reader_u16(&reader));
     if (reader.failed)

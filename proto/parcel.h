@@ -10,7 +10,7 @@
 
 void parcel_add(struct buffer *parcel, struct bytes envelope);
 
-// Walks from reader_init(&reader, parcel) on. False at the end, and where a length does not fit what is left
+// Walks from reader = reader_of(parcel) on. False at the end, and where a length does not fit what is left
 // or is out of bounds: then reader.failed is set.
 bool parcel_next(struct reader *reader, struct bytes *ret_envelope) WARN_UNUSED;
 

@@ -66,7 +66,7 @@ static int outcome_of_noise(int outcome)
 
 static void start_handshake(struct stream *stream)
 {
-    struct buffer prologue = {0};
+    CLEANUP(buffer_deinit) struct buffer prologue = {0};
     buffer_add_text(&prologue, "katydid/1 stream");
     buffer_add(&prologue, stream->options.fleet.hash.b, HASH_SIZE);
     struct noise_options options = {.initiator = stream->options.initiator,
@@ -81,20 +81,18 @@ static void start_handshake(struct stream *stream)
     sodium_memzero(&options, sizeof options);
     sodium_memzero(&stream->options.one_time, sizeof stream->options.one_time);
     sodium_memzero(&stream->options.identity, sizeof stream->options.identity);
-    buffer_deinit(&prologue);
 }
 
 // Appends a handshake message with its length in front, and `version` before it where there is one.
 static int write_message(struct stream *stream, struct bytes version, struct bytes payload)
 {
-    struct buffer message = {0};
+    CLEANUP(buffer_deinit) struct buffer message = {0};
     int outcome = outcome_of_noise(noise_handshake_write(&stream->handshake, payload, &message));
     if (outcome == 0) {
         buffer_add_u32(&stream->output, (uint32_t)(version.size + message.size));
         buffer_add(&stream->output, version.data, version.size);
         buffer_add(&stream->output, message.data, message.size);
     }
-    buffer_deinit(&message);
     return outcome;
 }
 
@@ -240,8 +238,7 @@ void stream_receive(struct stream *stream, struct bytes bytes)
 // is there.
 static int take_message(struct stream *stream, struct bytes *ret_message)
 {
-    struct reader reader;
-    reader_init(&reader, bytes_of(stream->input.data, stream->input.size));
+    struct reader reader = reader_of(bytes_of(stream->input.data, stream->input.size));
     reader_bytes(&reader, stream->consumed);
     uint32_t size = reader_u32(&reader);
     if (reader.failed)
@@ -318,7 +315,7 @@ int stream_send(struct stream *stream, uint8_t type, struct bytes payload)
         return STREAM_NOT_OPEN;
     if (payload.size > LIMIT_STREAM_FRAME_SIZE_MAX)
         return STREAM_TOO_LARGE;
-    struct buffer plain = {0};
+    CLEANUP(buffer_deinit) struct buffer plain = {0};
     size_t start = stream->output.size;
     buffer_add_u8(&plain, type);
     buffer_add(&plain, payload.data, payload.size);
@@ -327,7 +324,6 @@ int stream_send(struct stream *stream, uint8_t type, struct bytes payload)
         noise_cipher_seal(&stream->send, bytes_of(NULL, 0), buffer_view(&plain), &stream->output));
     if (outcome)
         stream->output.size = start;
-    buffer_deinit(&plain);
     return outcome;
 }
 

@@ -88,7 +88,7 @@ static int base32_decode(struct bytes text, struct decoded *decoded, size_t *ret
 
 void token_encode(const struct token *token, struct buffer *out)
 {
-    struct buffer data = {0};
+    CLEANUP(buffer_deinit) struct buffer data = {0};
     assert(token->address_count >= 1 && token->address_count <= LIMIT_ADDRESS_COUNT_MAX);
     buffer_add_u8(&data, TOKEN_VERSION);
     buffer_add(&data, token->fleet.hash.b, HASH_SIZE);
@@ -108,7 +108,6 @@ void token_encode(const struct token *token, struct buffer *out)
     buffer_add(&data, checksum.b, CHECKSUM_SIZE);
     base32_encode(buffer_view(&data), out);
     sodium_memzero(data.data, data.size);
-    buffer_deinit(&data);
 }
 
 static bool read_address(struct reader *reader, struct address *ret_address)
@@ -127,8 +126,7 @@ enum shape { SHAPE_RIGHT, SHAPE_SHORT, SHAPE_LONG, SHAPE_WRONG };
 // Reads what stands before the checksum of a token of this version, whether or not the checksum holds.
 static enum shape read_contents(struct bytes data, struct token *token)
 {
-    struct reader reader;
-    reader_init(&reader, data);
+    struct reader reader = reader_of(data);
     reader_u8(&reader);
     reader_copy(&reader, token->fleet.hash.b, HASH_SIZE);
     token->authority_number = reader_u64(&reader);

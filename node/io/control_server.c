@@ -81,7 +81,7 @@ static void lose_later(uv_idle_t *idle)
 
 static void refuse_guest(struct control_client *client)
 {
-    struct buffer encoded = {0};
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
     const struct control_reply reply = {.kind = CONTROL_REPLY_END,
                                         .last = true,
                                         .exit_status = 1,
@@ -90,12 +90,11 @@ static void refuse_guest(struct control_client *client)
     control_reply_encode(&reply, &encoded);
     client->is_asking = true;
     control_server_reply(client->server, client->id, buffer_view(&encoded), true);
-    buffer_deinit(&encoded);
 }
 
 static void ask(struct control_client *client, struct bytes message)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct event event = {.kind = EVENT_CONTROL, .is.control.client = client->id};
     if (control_request_decode(message, &arena, &event.is.control.request)) {
         lose(client);
@@ -107,7 +106,6 @@ static void ask(struct control_client *client, struct bytes message)
         client->untold_size = 0;
         feed_event(client->server->feed, &event);
     }
-    arena_deinit(&arena);
 }
 
 // Hands on the next whole request, unless one is being answered.
@@ -123,11 +121,10 @@ static void hand_on(struct control_client *client)
     if (client->input.size - FRAME_HEADER_SIZE < size)
         return;
     // The message leaves the buffer first: while the core answers, this client may go.
-    struct buffer message = {0};
+    CLEANUP(buffer_deinit) struct buffer message = {0};
     buffer_add(&message, client->input.data + FRAME_HEADER_SIZE, size);
     buffer_drop_front(&client->input, FRAME_HEADER_SIZE + size);
     ask(client, buffer_view(&message));
-    buffer_deinit(&message);
 }
 
 static void give_memory(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)

@@ -22,8 +22,6 @@ enum {
         256 * 1024 * 1024, // all jobs a fleet may have; beyond it a client is dropped
 };
 
-struct control_client;
-
 struct control_server {
     uv_loop_t *loop;
     struct feed *feed;

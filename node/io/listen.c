@@ -193,7 +193,7 @@ static bool leaves_a_port_open(const struct listen_wish *wish)
 
 void listen_save_ports(int directory, const struct listen_wish *wish, const struct listen_result *result)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     if (!leaves_a_port_open(wish))
         return;
     for (size_t i = 0; i < result->bound_count; i++) {
@@ -208,7 +208,6 @@ void listen_save_ports(int directory, const struct listen_wish *wish, const stru
         close(file);
     if (!is_written)
         notice_say(EFFECT_WARNING, "DIR/net/ports cannot be written: the next process may have another port");
-    buffer_deinit(&text);
 }
 
 size_t listen_load_seeds(int directory, struct address *ret_seeds, size_t room)

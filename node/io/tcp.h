@@ -21,8 +21,6 @@ enum {
     TCP_CLOSE_MS = 10000,       // for what was sent to go out
 };
 
-struct tcp_stream;
-
 struct tcp_listener {
     uv_tcp_t handle;
     struct tcp *tcp;

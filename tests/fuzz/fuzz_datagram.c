@@ -181,9 +181,8 @@ static void run_script(struct world *world, struct reader *reader)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct world world;
-    struct reader reader;
     world = (struct world){0};
-    reader_init(&reader, bytes_of(data, size));
+    struct reader reader = reader_of(bytes_of(data, size));
     uint8_t mode = reader_u8(&reader);
     start(&world, 0);
     start(&world, 1);

@@ -28,8 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct sim *sim;
     static unsigned age = LIFE_COUNT;
-    struct reader reader;
-    reader_init(&reader, bytes_of(data, size));
+    struct reader reader = reader_of(bytes_of(data, size));
     if (++age > LIFE_COUNT || sim->failure[0] || !sim->nodes[VICTIM]->core || !sim->nodes[LIAR]->core) {
         begin(&sim);
         age = 0;

@@ -79,8 +79,7 @@ static void check_request(struct bytes body)
 static struct record_id read_records(struct bytes script, struct buffer *parcel)
 {
     struct record_id admission = {{{0}}};
-    struct reader reader;
-    reader_init(&reader, script);
+    struct reader reader = reader_of(script);
     while (reader.rest.size && !reader.failed) {
         struct buffer envelope = {0};
         const struct envelope_signer *signer = &signers[reader_u8(&reader) % SIGNER_COUNT];

@@ -101,8 +101,7 @@ static void run_script(struct ends *ends, struct reader *reader)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct ends ends = {0};
-    struct reader reader;
-    reader_init(&reader, bytes_of(data, size));
+    struct reader reader = reader_of(bytes_of(data, size));
     uint8_t mode = reader_u8(&reader) % 6;
     start(&ends.ends[CALLER], CALLER);
     start(&ends.ends[LISTENER], LISTENER);

@@ -12,13 +12,12 @@ static uint64_t find_generation(struct sim_disk *disk)
 {
     sqlite3_stmt *statement = database_prepare(&disk->database, "SELECT value FROM meta WHERE key = ?1",
                                                SQL_VALUES(SQL_TEXT(MEMBER_GENERATION_META)));
-    struct reader reader;
     int outcome;
     bool is_there = database_next(&disk->database, statement, &outcome);
     assert(outcome == 0);
     if (!is_there)
         return 0;
-    reader_init(&reader, database_column_bytes(statement, 0));
+    struct reader reader = reader_of(database_column_bytes(statement, 0));
     uint64_t generation = reader_u64(&reader);
     sqlite3_reset(statement);
     return generation;

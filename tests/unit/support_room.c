@@ -445,9 +445,8 @@ static size_t read_said(const struct support_room *room, const struct node_id *t
                         size_t index, struct bytes *ret_body)
 {
     const struct link *link = links_find_node(&room->net, to);
-    struct reader reader;
     size_t count = 0;
-    reader_init(&reader, link ? buffer_view(&link->waiting) : (struct bytes){0});
+    struct reader reader = reader_of(link ? buffer_view(&link->waiting) : (struct bytes){0});
     while (reader.rest.size) {
         bool is_one = reader_u8(&reader) == type;
         const struct bytes body = reader_bytes(&reader, reader_u32(&reader));

@@ -103,8 +103,7 @@ static struct buffer form_1(void)
 static struct buffer vary(int change)
 {
     struct buffer whole = form_1(), out = {0};
-    struct reader reader;
-    reader_init(&reader, buffer_view(&whole));
+    struct reader reader = reader_of(buffer_view(&whole));
     buffer_add_u32(&out, reader_u32(&reader));
     for (int at = 0; reader.rest.size; at++) {
         buffer_add_u8(&out, reader_u8(&reader));

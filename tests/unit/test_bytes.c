@@ -14,8 +14,7 @@ static void buffer_grows_and_drops(void **state)
         buffer_add_u32(&buffer, i);
     assert_int_equal(buffer.size, 4000);
     buffer_drop_front(&buffer, 3996);
-    struct reader reader;
-    reader_init(&reader, buffer_view(&buffer));
+    struct reader reader = reader_of(buffer_view(&buffer));
     assert_int_equal(reader_u32(&reader), 999);
     assert_true(reader_is_done(&reader));
     buffer_deinit(&buffer);
@@ -25,8 +24,7 @@ static void reader_remembers_a_short_read(void **state)
 {
     (void)state;
     uint8_t three[3] = {1, 2, 3};
-    struct reader reader;
-    reader_init(&reader, bytes_of(three, sizeof three));
+    struct reader reader = reader_of(bytes_of(three, sizeof three));
     assert_int_equal(reader_u16(&reader), 0x0201);
     assert_int_equal(reader_u32(&reader), 0);
     assert_int_equal(reader_u8(&reader), 0);

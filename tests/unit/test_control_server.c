@@ -116,8 +116,7 @@ static void a_request_is_told_and_its_replies_arrive_in_order(void **state)
     reply(id, "two", true);
     support_feed_turn(&feed);
     ssize_t size = read(client, memory, sizeof memory);
-    struct reader reader;
-    reader_init(&reader, bytes_of(memory, (size_t)size));
+    struct reader reader = reader_of(bytes_of(memory, (size_t)size));
     for (int i = 0; i < 2; i++) {
         struct control_reply got;
         struct arena arena = {0};

@@ -192,11 +192,10 @@ static void ask_status(struct arena *arena, struct control_reply *ret_reply)
     static uint8_t message[LIMIT_CONTROL_FRAME_SIZE_MAX];
     const struct control_request request = {.kind = CONTROL_STATUS, .job = "", .run = ""};
     uint8_t header[4];
-    struct reader reader;
     int client = join_in();
     send_request(client, &request);
     read_whole(client, header, sizeof header);
-    reader_init(&reader, bytes_of(header, sizeof header));
+    struct reader reader = reader_of(bytes_of(header, sizeof header));
     uint32_t size = reader_u32(&reader);
     assert_true(size <= sizeof message);
     read_whole(client, message, size);

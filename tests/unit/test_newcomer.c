@@ -23,14 +23,13 @@ static size_t record_count;
 static int setup(void **state)
 {
     (void)state;
-    struct reader reader;
     inviter_init(&inviter, NULL);
     gateway = inviter_machine_keys(GATEWAY);
     inviter_call(&inviter, &joiner, &gateway, "gateway");
     if (inviter_talk(&inviter, &joiner) != JOINER_ADMITTED)
         return -1;
     record_count = 0;
-    reader_init(&reader, buffer_view(&joiner.records));
+    struct reader reader = reader_of(buffer_view(&joiner.records));
     while (parcel_next(&reader, &records[record_count]))
         record_count++;
     return reader_is_done(&reader) ? 0 : -1;
@@ -286,9 +285,8 @@ static void parcels_cut_anywhere_are_refused_or_lack_something(void **state)
     for (size_t size = 0; size < whole; size++) {
         struct newcomer_claim claim = claim_of(&parcel);
         claim.records.size = size;
-        struct reader reader;
         struct bytes record;
-        reader_init(&reader, claim.records);
+        struct reader reader = reader_of(claim.records);
         while (parcel_next(&reader, &record))
             ;
         if (!reader_is_done(&reader))

@@ -65,8 +65,7 @@ static void an_authority_log_is_told_from_where_it_ends(void **state)
     const struct node_id other = support_room_meet(room, OTHER, NULL);
     struct buffer body = {0};
     sync_ask_authority(&room->net, &other);
-    struct reader reader;
-    reader_init(&reader, support_room_last_said(room, &other, MESSAGE_AUTHORITY));
+    struct reader reader = reader_of(support_room_last_said(room, &other, MESSAGE_AUTHORITY));
     assert_int_equal(reader_u64(&reader), 3); // two operators are known here
     buffer_add_u64(&body, 2);
     assert_true(sync_authority_asked(&room->net, &other, buffer_view(&body)));

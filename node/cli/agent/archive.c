@@ -156,8 +156,7 @@ static bool pull_all(struct archive *archive, struct reader *reader, const uint8
 static int unseal(struct archive *archive, const char *path, const char *passphrase)
 {
     uint8_t sealed[PASSPHRASE_SEALED_SIZE], key[KEY_SIZE];
-    struct reader reader;
-    reader_init(&reader, buffer_view(&archive->memory));
+    struct reader reader = reader_of(buffer_view(&archive->memory));
     (void)reader_bytes(&reader, strlen(MAGIC));
     reader_copy(&reader, sealed, sizeof sealed);
     if (!reader.failed && !passphrase_open(passphrase, sealed, key))

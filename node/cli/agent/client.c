@@ -191,8 +191,7 @@ static bool reconnect(struct client *client)
 static bool fill_message(struct client *client, struct bytes *ret_message)
 {
     for (;;) {
-        struct reader reader;
-        reader_init(&reader, buffer_view(&client->input));
+        struct reader reader = reader_of(buffer_view(&client->input));
         (void)reader_bytes(&reader, client->taken_size);
         uint32_t size = reader_u32(&reader);
         if (!reader.failed && size > LIMIT_CONTROL_FRAME_SIZE_MAX)

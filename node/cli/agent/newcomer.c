@@ -19,10 +19,9 @@ static bool next_of(struct reader *reader, enum envelope_kind kind, struct bytes
 
 static int count_all(struct bytes records, size_t *ret_count)
 {
-    struct reader reader;
     struct bytes record;
     size_t count = 0;
-    reader_init(&reader, records);
+    struct reader reader = reader_of(records);
     while (parcel_next(&reader, &record))
         count++;
     if (!reader_is_done(&reader) || count > NEWCOMER_RECORD_COUNT_MAX)
@@ -33,14 +32,13 @@ static int count_all(struct bytes records, size_t *ret_count)
 
 static int take_log(struct newcomer *newcomer, const struct newcomer_claim *claim)
 {
-    struct reader reader;
     struct bytes record;
     uint64_t needed;
-    reader_init(&reader, claim->records);
+    struct reader reader = reader_of(claim->records);
     if (!next_of(&reader, ENVELOPE_GENESIS, &record) ||
         authority_log_init(&newcomer->log, record, &claim->token->fleet))
         return NEWCOMER_OTHER_FLEET;
-    reader_init(&reader, claim->records);
+    reader = reader_of(claim->records);
     while (next_of(&reader, ENVELOPE_AUTHORITY, &record)) {
         int outcome = authority_log_add(&newcomer->log, record, &needed);
         if (outcome && outcome != AUTHORITY_LOG_KNOWN && outcome != AUTHORITY_LOG_FORK)
@@ -94,11 +92,10 @@ static bool is_member(const struct newcomer *newcomer, struct bytes record, bool
 
 static int take_members(struct newcomer *newcomer, const struct newcomer_claim *claim, size_t record_count)
 {
-    struct reader reader;
     struct bytes record;
     bool is_forged = false;
     newcomer->members = base_alloc(record_count + 1, sizeof *newcomer->members);
-    reader_init(&reader, claim->records);
+    struct reader reader = reader_of(claim->records);
     while (!is_forged && next_of(&reader, ENVELOPE_ALIVE, &record)) {
         if (is_member(newcomer, record, &is_forged))
             newcomer->members[newcomer->member_count++] = record;

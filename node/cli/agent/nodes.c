@@ -39,10 +39,9 @@ static bool add_all(struct bytes *records, size_t count, const struct authority_
 
 bool nodes_fill(struct bytes parcel, const struct authority_log *log, struct directory *directory)
 {
-    struct reader reader;
     struct bytes record, *records = NULL;
     size_t count = 0, capacity = 0;
-    reader_init(&reader, parcel);
+    struct reader reader = reader_of(parcel);
     while (parcel_next(&reader, &record))
         if (is_about_nodes(record))
             *APPEND(records, count, capacity) = record;

@@ -137,9 +137,8 @@ bool passphrase_open(const char *passphrase, const uint8_t sealed[PASSPHRASE_SEA
                      uint8_t ret_seed[32])
 {
     enum { HEAD = 4 + 4 + 16 + 24 };
-    struct reader reader;
     uint8_t key[32];
-    reader_init(&reader, bytes_of(sealed, PASSPHRASE_SEALED_SIZE));
+    struct reader reader = reader_of(bytes_of(sealed, PASSPHRASE_SEALED_SIZE));
     uint32_t operations = reader_u32(&reader), memory_kib = reader_u32(&reader);
     if (operations == 0 || operations > OPERATIONS_MAX || memory_kib < 8 || memory_kib > MEMORY_KIB_MAX)
         return false;

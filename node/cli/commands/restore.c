@@ -65,8 +65,7 @@ static bool next_record(const struct archive *archive, uint8_t first, uint8_t la
 
 static bool take_head(struct restoring *restoring)
 {
-    struct reader reader;
-    reader_init(&reader, find_item(&restoring->archive, ARCHIVE_HEAD));
+    struct reader reader = reader_of(find_item(&restoring->archive, ARCHIVE_HEAD));
     reader_copy(&reader, &restoring->fleet, sizeof restoring->fleet);
     reader_copy(&reader, &restoring->maker, sizeof restoring->maker);
     uint64_t made_ms = reader_u64(&reader);
@@ -306,7 +305,7 @@ static void pack_history(struct restoring *restoring)
     struct bytes record;
     for (size_t at = 0; next_record(&restoring->archive, ENVELOPE_CLAIM, ENVELOPE_SEGMENT, &at, &record);)
         restoring->inventory.history += pack_ledger(restoring, record);
-    for (reader_init(&reader, buffer_view(&restoring->cursors)); parcel_next(&reader, &record);)
+    for (reader = reader_of(buffer_view(&restoring->cursors)); parcel_next(&reader, &record);)
         (void)pack_ledger(restoring, record);
 }
 

@@ -10,25 +10,17 @@
 #include "proto/control.h"
 
 struct answer;
-struct answers;
 struct directory_node;
 struct event_row;
 struct event_story;
-struct fleet;
 struct history;
 struct history_due;
 struct history_run;
-struct intake;
 struct job;
-struct jobs;
-struct ledger;
 struct message_latest;
 struct message_list;
 struct message_metrics;
-struct net;
 struct owner_rank;
-struct runs;
-struct self;
 
 struct api {
     struct self *self;
@@ -43,7 +35,6 @@ struct api {
 
 // The last reply to who named a job ("namespace/name") or a node that there is not: says which may be meant.
 void api_refuse_job(struct api *api, uint64_t client, const char *name);
-void api_refuse_node(struct api *api, uint64_t client, const char *name);
 // One id for each of the request's names. False: there is no such node, and it was refused.
 bool api_find_nodes(struct api *api, uint64_t client, const struct control_request *request,
                     struct node_id *out) WARN_UNUSED;

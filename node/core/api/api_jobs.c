@@ -155,7 +155,7 @@ static void reply_job(struct api *api, uint64_t client, const struct job *job, s
     const struct jobs_last last = last_of(job);
     const char *keepers[OWNER_KEEPER_COUNT] = {0};
     struct control_job *out = &reply.is.job;
-    struct buffer when = {0}, where = {0};
+    CLEANUP(buffer_deinit) struct buffer when = {0}, where = {0};
     struct owner_rank rank;
     const struct reason blackout = blackout_explain(job, api->self->wall_ms);
     owner_rank(api->jobs, job, NULL, 0, &rank);
@@ -173,8 +173,6 @@ static void reply_job(struct api *api, uint64_t client, const struct job *job, s
     out->when = text_in(&when);
     out->where = text_in(&where);
     answer_reply(api->answers, client, &reply);
-    buffer_deinit(&when);
-    buffer_deinit(&where);
 }
 
 void api_job_reply(struct api *api, uint64_t client, const struct job *job)

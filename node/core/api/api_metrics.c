@@ -146,7 +146,7 @@ static void request_next_page(struct api *api, struct answer_source *source, con
 static void take_page(struct api *api, struct answer *answer, struct answer_source *source,
                       const struct message_metrics *page)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct control_reply last;
     const bool is_last = page->meter.size != 0;
     const bool is_valid =
@@ -159,7 +159,6 @@ static void take_page(struct api *api, struct answer *answer, struct answer_sour
         reply_meter(api, answer, source, &last.is.meter);
     else if (is_valid)
         request_next_page(api, source, page->last_job);
-    arena_deinit(&arena);
 }
 
 void api_metrics_told(struct api *api, struct answer *answer, const struct message_metrics *page,

@@ -14,12 +14,10 @@
 
 static bool is_run_order(const struct envelope *envelope)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct order order;
-    bool is_run = envelope->kind == ENVELOPE_ORDER && !order_decode(envelope->body, &arena, &order) &&
-                  order.action == ORDER_RUN;
-    arena_deinit(&arena);
-    return is_run;
+    return envelope->kind == ENVELOPE_ORDER && !order_decode(envelope->body, &arena, &order) &&
+           order.action == ORDER_RUN;
 }
 
 // What starts something waits for room: taken now, it would be carried out and then forgotten.
@@ -95,7 +93,7 @@ void api_put_done(struct api *api, struct answer *answer)
 // Signs an event with this node's own key and takes it. As emissions_take.
 static int emit(struct api *api, struct event_record *event, struct intake_note *note)
 {
-    struct buffer body = {0}, envelope = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     random_fill(&api->self->random, event->random, sizeof event->random);
     event->stamp = stamp_next(&api->self->stamps, api->self->wall_ms);
     event_record_encode(event, &body);
@@ -103,8 +101,6 @@ static int emit(struct api *api, struct event_record *event, struct intake_note 
     int outcome = intake_record(api->intake, buffer_view(&envelope), INTAKE_PERSON, note);
     if (outcome == 0)
         fleet_spread(api->fleet, &note->id, buffer_view(&envelope), NULL);
-    buffer_deinit(&body);
-    buffer_deinit(&envelope);
     return outcome;
 }
 

@@ -42,7 +42,7 @@ void api_queue(struct api *api, uint64_t client, const struct control_request *r
 // The first is about the node, the others are turns; false: this one is not.
 static bool pass_told(struct listener *listener, struct bytes message, bool is_first, const char *node)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct control_reply told, reply = {.kind = is_first ? CONTROL_REPLY_QUEUE : CONTROL_REPLY_TURN};
     bool is_right = !control_reply_decode(message, &arena, &told) && told.kind == reply.kind;
     if (is_right) {
@@ -50,7 +50,6 @@ static bool pass_told(struct listener *listener, struct bytes message, bool is_f
         *(is_first ? &reply.is.queue.node : &reply.is.turn.node) = node;
         pass_on(listener, &reply);
     }
-    arena_deinit(&arena);
     return is_right;
 }
 

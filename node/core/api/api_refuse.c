@@ -18,7 +18,7 @@ void api_refuse_job(struct api *api, uint64_t client, const char *name)
                 typo_hint(&typo, "`katydid jobs` lists them").text);
 }
 
-void api_refuse_node(struct api *api, uint64_t client, const char *name)
+static void refuse_node(struct api *api, uint64_t client, const char *name)
 {
     struct typo typo = {.typed = name};
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
@@ -33,7 +33,7 @@ bool api_find_nodes(struct api *api, uint64_t client, const struct control_reque
 {
     for (size_t i = 0; i < request->name_count; i++) {
         if (!fleet_find_node(api->fleet, request->names[i], &out[i])) {
-            api_refuse_node(api, client, request->names[i]);
+            refuse_node(api, client, request->names[i]);
             return false;
         }
     }

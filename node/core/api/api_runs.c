@@ -428,10 +428,7 @@ static bool is_settled(struct api *api, const struct history_due *due)
 
 static bool has_due_of(const struct history *gather, const struct node_id *node)
 {
-    for (size_t i = 0; i < gather->count; i++)
-        if (node_id_equal(&gather->items[i].key.target, node))
-            return true;
-    return false;
+    return FIND_BY(gather->items, gather->count, key.target, node) != NULL;
 }
 
 // Is some node that the order is for yet to say that it has taken it up?

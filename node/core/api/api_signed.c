@@ -20,11 +20,10 @@ static void reply_record(struct api *api, uint64_t client, struct bytes envelope
 
 static void reply_with_id(struct api *api, uint64_t client, const struct record_id *id, struct bytes envelope)
 {
-    struct buffer record = {0};
+    CLEANUP(buffer_deinit) struct buffer record = {0};
     buffer_add(&record, id->hash.b, sizeof id->hash.b);
     buffer_add(&record, envelope.data, envelope.size);
     reply_record(api, client, buffer_view(&record));
-    buffer_deinit(&record);
 }
 
 // Orders are over soon, so none of them stays.
@@ -79,12 +78,11 @@ void api_authority(struct api *api, uint64_t client, const struct control_reques
     for (size_t i = authority_log_index_of(&api->self->authority, request->from_number);
          i < api->self->authority.entry_count; i++)
         reply_record(api, client, buffer_view(&api->self->authority.entries[i]->envelope));
-    struct record_queue proof = {0};
+    CLEANUP(record_queue_deinit) struct record_queue proof = {0};
     struct record_id id;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
         directory_prove(&api->self->directory, &node->id, &proof);
     while (record_queue_take(&proof, &id))
         reply_record(api, client, directory_record_bytes(directory_find_record(&api->self->directory, &id)));
-    record_queue_deinit(&proof);
     answer_last(api->answers, client, 0, "%s", "");
 }

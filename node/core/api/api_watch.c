@@ -44,12 +44,11 @@ static struct control_reply watch_reply(const struct api *api, uint64_t left_out
 
 static void ask_member(struct api *api, const struct node_id *id, uint32_t lease_ms)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     if (node_id_equal(id, &api->self->id) || !fleet_is_counted(api->fleet, id))
         return;
     message_watch_encode(lease_ms, &body);
     (void)links_send(api->net, id, MESSAGE_WATCH, buffer_view(&body));
-    buffer_deinit(&body);
 }
 
 static void ask_members(struct api *api, uint32_t lease_ms)
@@ -139,7 +138,7 @@ static void hear_run(struct api *api, struct control_run run, const char *teller
 // False: it is no note.
 static bool hear(struct api *api, struct bytes note, const char *teller)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct control_reply told;
     bool is_note = !control_reply_decode(note, &arena, &told) &&
                    (told.kind == CONTROL_REPLY_RUN || told.kind == CONTROL_REPLY_WATCH);
@@ -147,7 +146,6 @@ static bool hear(struct api *api, struct bytes note, const char *teller)
         hear_run(api, told.is.run, teller);
     else if (is_note)
         api->answers->watch.unheard_count += MIN_OF(told.is.watch.left_out_count, (uint64_t)UINT32_MAX);
-    arena_deinit(&arena);
     return is_note;
 }
 
@@ -173,12 +171,11 @@ bool api_watch_subscribe(struct api *api, const struct node_id *from, struct byt
 
 bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes body)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list notes;
     const bool is_valid = message_list_decode(body, &arena, &notes) == 0;
     if (is_valid)
         api_watch_told(api, &notes, from);
-    arena_deinit(&arena);
     return is_valid;
 }
 
@@ -193,7 +190,7 @@ static void tell_peers(struct api *api, enum message_type type, struct bytes bod
 static void pass_notes(struct api *api)
 {
     struct watch *watch = &api->answers->watch;
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     watch_count_left_out(watch);
     if (!watch->note_count)
         return;
@@ -201,19 +198,17 @@ static void pass_notes(struct api *api)
     tell_peers(api, MESSAGE_WATCH_EVENTS, buffer_view(&body));
     api_watch_told(api, &(struct message_list){watch->notes, watch->note_count}, &api->self->id);
     watch_clear(watch);
-    buffer_deinit(&body);
 }
 
 // Gossip takes some rounds, so what a person does by hand goes ahead of it to where somebody watches.
 void api_watch_record(struct api *api, struct bytes record)
 {
     struct watch *watch = &api->answers->watch;
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     if (!watch->peer_count || watch->record_count++ >= WATCH_RECORDS_PER_S)
         return;
     message_list_encode(&record, 1, &body);
     tell_peers(api, MESSAGE_RECORDS, buffer_view(&body));
-    buffer_deinit(&body);
 }
 
 static void pass_jobs(struct api *api)

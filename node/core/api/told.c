@@ -134,14 +134,13 @@ static bool apply_reply(struct api *api, uint8_t type, const struct message_told
 
 bool told_received(struct api *api, const struct node_id *from, struct bytes body)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_told told;
     bool is_well_formed = message_told_decode(body, &arena, &told) == 0;
     size_t at = is_well_formed ? find_peer(api, told.number, from) : SIZE_MAX;
     if (at != SIZE_MAX && apply_reply(api, api->answers->peers[at].type, &told, from) &&
         (at = find_peer(api, told.number, from)) != SIZE_MAX)
         one_less(api, at, false);
-    arena_deinit(&arena);
     return is_well_formed;
 }
 

@@ -186,12 +186,11 @@ static uint64_t bits_of(const struct rules *rules, int32_t first, int32_t count,
 static uint64_t spread_of(const struct reading *reading, int32_t choices)
 {
     struct hasher hasher;
-    struct reader reader;
     hasher_start(&hasher, "katydid-spread-1");
     hasher_add_text(&hasher, reading->job_name);
     hasher_add_u64(&hasher, (uint64_t)reading->kind);
     struct hash hash = hasher_finish(&hasher);
-    reader_init(&reader, bytes_of(hash.b, sizeof hash.b));
+    struct reader reader = reader_of(bytes_of(hash.b, sizeof hash.b));
     return reader_u64(&reader) % (uint64_t)choices;
 }
 

@@ -177,7 +177,7 @@ static void rule_unroll(const struct zone_rule *rule, int64_t last_s, struct zon
     int32_t year = UNROLLED_YEAR_MIN;
     if (last_s > 0)
         year = calendar_date_of(last_s / CALENDAR_DAY_S).year - 1;
-    struct transition *boundaries = base_alloc(UNROLLED_COUNT_MAX, sizeof *boundaries);
+    AUTO_FREE struct transition *boundaries = base_alloc(UNROLLED_COUNT_MAX, sizeof *boundaries);
     size_t count = 0;
     for (; year <= UNROLLED_YEAR_MAX; year++) {
         boundary_insert(boundaries, count++, (struct transition){zone_rule_start_s(rule, year), daylight});
@@ -186,7 +186,6 @@ static void rule_unroll(const struct zone_rule *rule, int64_t last_s, struct zon
     for (size_t i = 0; i < count; i++)
         if (boundaries[i].at_s > last_s && boundaries[i].at_s < ZONE_INSTANT_MAX)
             transition_add(zone, boundaries[i].at_s, boundaries[i].type);
-    free(boundaries);
 }
 
 // "\n" rule "\n"; an empty rule says nothing about the time after the table.
@@ -230,8 +229,7 @@ int zone_decode(struct bytes tzif, struct zone **ret)
 {
     if (tzif.size > LIMIT_ZONE_FILE_SIZE_MAX)
         return ZONE_TOO_LARGE;
-    struct reader reader;
-    reader_init(&reader, tzif);
+    struct reader reader = reader_of(tzif);
     struct zone *zone = base_alloc(1, sizeof *zone);
     int outcome = zone_fill(&reader, zone);
     if (outcome) {

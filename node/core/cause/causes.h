@@ -18,11 +18,6 @@
 #include "node/core/cause/health.h"
 #include "proto/bytes.h"
 
-struct fleet;
-struct jobs;
-struct ledger;
-struct self;
-
 struct happenings {                  // the boot, and when to look
     uint8_t boot[BOOT_ID_SIZE];      // of this machine, as the runner read it
     uint8_t boot_done[BOOT_ID_SIZE]; // of which all jobs were seen to; on disk

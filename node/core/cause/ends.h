@@ -28,7 +28,6 @@
 
 struct causes;
 struct event_row;
-struct job;
 struct known_key;
 
 enum {

@@ -14,7 +14,6 @@
 
 struct causes;
 struct event_row;
-struct job;
 
 enum {
     HEALTH_REPEAT_MS = 60 * 1000,

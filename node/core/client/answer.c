@@ -129,10 +129,7 @@ bool answer_is_leaving(const struct answers *answers)
 
 bool answer_is_live(const struct answer *answer, const struct run_id *run)
 {
-    for (size_t i = 0; i < answer->live_count; i++)
-        if (run_id_equal(&answer->live[i].run, run))
-            return true;
-    return false;
+    return FIND_BY(answer->live, answer->live_count, run, run) != NULL;
 }
 
 struct answer *answer_find(const struct answers *answers, uint64_t query)

@@ -17,7 +17,6 @@
 
 struct event_row;
 struct history_page;
-struct self;
 
 enum answer_stage {
     ANSWER_GATHERING,    // rows come in

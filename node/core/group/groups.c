@@ -138,10 +138,9 @@ const struct node_id *groups_find_owner(struct groups *groups, const char *group
 static void send_list(struct groups *groups, const struct node_id *to, enum message_type type,
                       const struct permit_list *list)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     permit_list_encode(list, &body);
     (void)links_send(groups->net, to, type, buffer_view(&body)); // what is lost is said again
-    buffer_deinit(&body);
 }
 
 static int compare_book(const void *element, const void *group)
@@ -209,12 +208,11 @@ static void hear_member(struct groups *groups, const struct node_id *from, const
 static void tell_owner(struct groups *groups, const struct node_id *owner, const char *group,
                        uint64_t question)
 {
-    struct permit_list list = permits_list(&groups->permits, group, question);
+    CLEANUP(permit_list_deinit) struct permit_list list = permits_list(&groups->permits, group, question);
     if (is_self(groups, owner))
         hear_member(groups, owner, &list);
     else
         send_list(groups, owner, MESSAGE_PERMITS, &list);
-    permit_list_deinit(&list);
 }
 
 static void hear_owner(struct groups *groups, const struct node_id *from, const struct permit_list *list)
@@ -245,7 +243,7 @@ bool groups_received(struct groups *groups, const struct node_id *from, enum mes
 
 static void tell_member(struct groups *groups, const struct book *book, struct book_page *page)
 {
-    struct permit_list list = book_tell(book, page);
+    CLEANUP(permit_list_deinit) struct permit_list list = book_tell(book, page);
     page->has_news = false;
     if (is_self(groups, &page->node)) {
         hear_owner(groups, &page->node, &list);
@@ -255,7 +253,6 @@ static void tell_member(struct groups *groups, const struct book *book, struct b
             links_try_detour(groups->net, &page->node);
         send_list(groups, &page->node, MESSAGE_PERMITTED, &list);
     }
-    permit_list_deinit(&list);
 }
 
 // This node is told last: its answer changes the book at once.

@@ -18,9 +18,6 @@
 #include "node/core/group/permits.h"
 #include "proto/message.h"
 
-struct net;
-struct rendezvous_node;
-
 enum {
     GROUPS_VIEW_MS = 1000,             // time alone changes who is waited for
     GROUPS_OPEN_MAX = 16,              // questions of one book at a time: each may take a link

@@ -17,7 +17,6 @@
 #include "proto/permit_list.h"
 
 struct job;
-struct jobs;
 
 enum {
     PERMITS_AGAIN_MS = 1000,  // a list that the owner has not confirmed is repeated, if something waits

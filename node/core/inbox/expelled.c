@@ -43,18 +43,16 @@ static struct buffer prove(const struct core *core, const struct directory_node 
 
 void expelled_answer(struct core *core, struct link *link, const struct node_id *id)
 {
-    struct buffer body = prove(core, directory_find(&core->self.directory, id));
+    CLEANUP(buffer_deinit) struct buffer body = prove(core, directory_find(&core->self.directory, id));
     (void)!stream_send(&link->stream, MESSAGE_RECORDS, buffer_view(&body));
     link->is_closing = true;
-    buffer_deinit(&body);
 }
 
 static void part_from(struct core *core, const struct directory_node *node)
 {
     if (links_is_open(&core->net, &node->id)) {
-        struct buffer body = prove(core, node);
+        CLEANUP(buffer_deinit) struct buffer body = prove(core, node);
         links_send(&core->net, &node->id, MESSAGE_RECORDS, buffer_view(&body));
-        buffer_deinit(&body);
     }
     story_add(&core->self, NULL, NULL, REASON_LOG_NODE_EXPELLED, node->name);
     gossip_expel(core->fleet.gossip, &node->id);

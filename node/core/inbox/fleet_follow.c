@@ -129,6 +129,7 @@ void fleet_loaded(struct core *core)
 
 static void deliver(struct core *core, const struct gossip_output *output)
 {
+    CLEANUP(buffer_deinit)
     struct buffer data = {0}; // taking it makes gossip do things, which ends the life of output->data
     buffer_add(&data, output->data.data, output->data.size);
     if (output->class < RUMOR_NEWS) {
@@ -140,7 +141,6 @@ static void deliver(struct core *core, const struct gossip_output *output)
     } else if (output->class == FLEET_CLASS_ID && data.size == HASH_SIZE) {
         sync_announced(&core->net, &output->node, (const struct hash *)data.data);
     }
-    buffer_deinit(&data);
 }
 
 // A member's own word is kept, so that after a start its addresses are known, or that it left: once per boot

@@ -50,7 +50,7 @@ void inbox_datagram(struct core *core, const struct address *from, struct bytes 
 {
     struct datagram_received received;
     struct datagram_nonce nonce;
-    struct buffer out = {0};
+    CLEANUP(buffer_deinit) struct buffer out = {0};
     if (fleet_is_out(&core->fleet))
         return;
     core->self.meter.received_bytes[METER_MEMBERSHIP] += packet.size;
@@ -72,7 +72,6 @@ void inbox_datagram(struct core *core, const struct address *from, struct bytes 
         peers_flush_waiting(&core->net, peer, from);
         met(core, &peer->datagram.id);
     }
-    buffer_deinit(&out);
 }
 
 // --- bytes by way of a third (transport/links.h) ---
@@ -133,10 +132,9 @@ static bool is_for_twin(uint8_t type)
 static bool reply_unsupported(struct core *core, const struct node_id *to, uint8_t type,
                               struct bytes rejected)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     message_unsupported_encode(type, rejected, &body);
     (void)links_send(&core->net, to, MESSAGE_UNSUPPORTED, buffer_view(&body));
-    buffer_deinit(&body);
     return true;
 }
 
@@ -221,9 +219,8 @@ static bool has_to_wait(const struct core *core, const struct link *link, uint8_
 
 static void serve(struct core *core, struct link *link)
 {
-    struct reader reader;
     size_t served = 0;
-    reader_init(&reader, buffer_view(&link->requests));
+    struct reader reader = reader_of(buffer_view(&link->requests));
     while (reader.rest.size && !has_to_wait(core, link, reader.rest.data[0])) {
         uint8_t type = reader_u8(&reader);
         struct bytes body = reader_bytes(&reader, reader_u32(&reader));
@@ -263,8 +260,7 @@ void inbox_opened(struct core *core, uint64_t id, const struct address *peer, bo
 static void opened(struct core *core, struct link *link)
 {
     link->is_open = true;
-    struct reader reader;
-    reader_init(&reader, buffer_view(&link->waiting));
+    struct reader reader = reader_of(buffer_view(&link->waiting));
     while (reader.rest.size) {
         uint8_t type = reader_u8(&reader);
         if (stream_send(&link->stream, type, reader_bytes(&reader, reader_u32(&reader))))
@@ -280,7 +276,7 @@ static void opened(struct core *core, struct link *link)
 // a long chain of invitations the beginning, which is known everywhere, is left out.
 static struct buffer introduce(struct core *core, const struct link *link)
 {
-    struct record_queue proof = {0};
+    CLEANUP(record_queue_deinit) struct record_queue proof = {0};
     struct bytes items[64];
     struct buffer records = {0}, payload = {0};
     size_t first = COUNT_OF(items), size = CALLER_HEAD_SIZE + 4;
@@ -293,7 +289,6 @@ static struct buffer introduce(struct core *core, const struct link *link)
         size += 4 + record.size;
         items[--first] = record;
     }
-    record_queue_deinit(&proof);
     message_list_encode(items + first, COUNT_OF(items) - first, &records);
     struct caller caller = {.id = core->self.id, .records = buffer_view(&records)};
     caller_sign(&caller, stream_hash(&link->stream), &core->self.signer.secret);
@@ -318,9 +313,8 @@ static bool answered(struct core *core, struct link *link, const struct public_k
     const struct directory_node *node = find_with_key(core, &link->node, remote);
     if (!node || node->is_revoked)
         return false;
-    struct buffer payload = introduce(core, link);
+    CLEANUP(buffer_deinit) struct buffer payload = introduce(core, link);
     bool is_confirmed = stream_confirm(&link->stream, buffer_view(&payload)) == 0;
-    buffer_deinit(&payload);
     if (is_confirmed)
         opened(core, link);
     return is_confirmed;

@@ -44,11 +44,10 @@ static void speak_above(struct core *core, uint64_t generation)
 
 static void say(struct core *core, enum saying saying)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     buffer_add_u8(&body, (uint8_t)saying);
     fleet_sign_self(&core->fleet, &body);
     links_send(&core->net, &core->self.id, MESSAGE_TWIN, buffer_view(&body));
-    buffer_deinit(&body);
 }
 
 void twin_called(struct core *core, const struct address *from)
@@ -62,7 +61,7 @@ void twin_called(struct core *core, const struct address *from)
 void twin_spoke(struct core *core, struct bytes envelope)
 {
     const struct members *members = gossip_members(core->fleet.gossip);
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     size_t told = core->fleet.twin.is_untold ? 0 : TWIN_TOLD_COUNT;
     if (core->fleet.twin.is_untold && links_is_open(&core->net, &core->self.id))
         say(core, SAYS_CLAIM);
@@ -71,7 +70,6 @@ void twin_spoke(struct core *core, struct bytes envelope)
     for (size_t i = 0; i < members->count && told < TWIN_TOLD_COUNT; i++)
         if (!members_is_self(members, members->nodes[i]) && members_is_counted(members->nodes[i]))
             told += links_send(&core->net, &members->nodes[i]->id, MESSAGE_RECORDS, buffer_view(&body));
-    buffer_deinit(&body);
 }
 
 static bool is_senior(const struct core *core, const struct member_alive *other)
@@ -162,7 +160,7 @@ static void met(struct core *core, const struct member_alive *other)
 
 void twin_heard(struct core *core, struct bytes bytes)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct member_alive other;
     struct member_leave leave;
     struct envelope envelope;
@@ -173,7 +171,6 @@ void twin_heard(struct core *core, struct bytes bytes)
     else if (envelope_parse(bytes, &envelope) == 0 && envelope.kind == ENVELOPE_LEAVE &&
              member_leave_decode(envelope.body, &arena, &leave) == 0 && leave.generation >= core->self.spoken)
         speak_above(core, leave.generation); // whoever that was is gone
-    arena_deinit(&arena);
 }
 
 // Two that stand aside, each in doubt whether the other is the older: one must go on.
@@ -218,16 +215,13 @@ static bool claimed(struct core *core, const struct member_alive *other, struct 
 
 bool twin_received(struct core *core, struct bytes body)
 {
-    struct arena arena = {0};
-    struct reader reader;
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct member_alive other;
-    reader_init(&reader, body);
+    struct reader reader = reader_of(body);
     uint8_t saying = reader_u8(&reader);
-    bool goes_on = decode(reader.rest, &arena, &other) &&
-                   (saying == SAYS_CLAIM ? claimed(core, &other, reader.rest)
-                                         : heard(core, &other, saying == SAYS_QUESTION));
-    arena_deinit(&arena);
-    return goes_on;
+    return decode(reader.rest, &arena, &other) &&
+           (saying == SAYS_CLAIM ? claimed(core, &other, reader.rest)
+                                 : heard(core, &other, saying == SAYS_QUESTION));
 }
 
 static void call_node(struct core *core, uint64_t silent_ms)

@@ -107,7 +107,7 @@ static size_t ask_all(struct intake *intake, struct answer *answer, const struct
                       const struct node_id *only, size_t only_count)
 {
     struct answers *answers = intake->answers;
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     size_t asked = 0;
     message_query_encode(ask, &body);
     for (const struct directory_node *node = NULL; (node = directory_next(&intake->self->directory, node));) {
@@ -126,7 +126,6 @@ static size_t ask_all(struct intake *intake, struct answer *answer, const struct
         links_send(intake->net, &node->id, ask->type, buffer_view(&body));
         asked++;
     }
-    buffer_deinit(&body);
     return asked;
 }
 
@@ -188,13 +187,12 @@ size_t ask_look(struct intake *intake, struct answer *answer, const struct job *
     struct message_query ask = {
         .number = answer->query, .type = MESSAGE_QUERY_PREFLIGHT, .definition = job->spec.definition_id};
     const struct bytes definition = table_record_bytes(job->row->active);
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     assert(count > 0); // else all would be asked
     memcpy(ask.job, answer->job, sizeof ask.job);
     message_list_encode(&definition, 1, &body);
     for (size_t i = 0; i < count; i++) // gossip may be slower than the question
         (void)links_send(intake->net, &nodes[i], MESSAGE_RECORDS, buffer_view(&body));
-    buffer_deinit(&body);
     return ask_all(intake, answer, &ask, nodes, count);
 }
 
@@ -204,14 +202,13 @@ bool ask_readout(struct intake *intake, const struct answer *answer, const struc
     struct answers *answers = intake->answers;
     struct message_query ask = {
         .number = answer->query, .type = MESSAGE_QUERY_METRICS, .wants_jobs = after != NULL};
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     snprintf(ask.after_job, sizeof ask.after_job, "%s", after ? after : "");
     message_query_encode(&ask, &body);
     bool is_sent = links_send(intake->net, node, ask.type, buffer_view(&body));
     if (is_sent)
         *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) =
             (struct ask_peer){ask.number, *node, (uint8_t)ask.type};
-    buffer_deinit(&body);
     return is_sent;
 }
 
@@ -219,11 +216,10 @@ bool ask_readout(struct intake *intake, const struct answer *answer, const struc
 
 static void tell(struct intake *intake, const struct ask_question *question, struct message_told *told)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     told->number = question->number;
     message_told_encode(told, &body);
     links_send(intake->net, &question->from, MESSAGE_TOLD, buffer_view(&body));
-    buffer_deinit(&body);
 }
 
 // What the asker cannot see for itself: it may run a later version.
@@ -304,11 +300,10 @@ static void hold_reply(void *context, struct control_reply *reply)
 
 static void tell_queue(struct intake *intake, const struct node_id *to, const struct message_query *ask)
 {
-    struct ask_question question = {.from = *to, .number = ask->number};
+    CLEANUP(question_deinit) struct ask_question question = {.from = *to, .number = ask->number};
     queue_view_tell(intake->schedule, &(struct queue_view){ask->job, ask->limit, hold_reply, &question});
     tell(intake, &question,
          &(struct message_told){.done = true, .queue = {question.held, question.held_count}});
-    question_deinit(&question);
 }
 
 static void tell_readout(struct intake *intake, const struct node_id *to, const struct message_query *ask)
@@ -376,10 +371,7 @@ bool ask_is_busy(const struct intake *intake, const struct node_id *from)
 
 static struct ask_question *find_question(struct intake *intake, uint64_t query)
 {
-    for (size_t i = 0; i < intake->question_count; i++)
-        if (intake->questions[i].query == query)
-            return &intake->questions[i];
-    return NULL;
+    return FIND_BY(intake->questions, intake->question_count, query, &query);
 }
 
 static void tell_held(struct intake *intake, struct ask_question *question)

@@ -83,14 +83,12 @@ static bool admit(struct intake *intake, const struct directory_record *invite,
                                   .at_ms = intake->self->wall_ms};
     memcpy(admission.name, request->name, sizeof admission.name);
     random_fill(&intake->self->random, admission.salt, sizeof admission.salt);
-    struct buffer body = {0}, envelope = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     admission_encode(&admission, &body);
     envelope_sign(&intake->self->signer, ENVELOPE_ADMISSION, buffer_view(&body), &envelope);
     int outcome = intake_record(intake, buffer_view(&envelope), INTAKE_GUEST, ret_note);
     if (outcome == 0)
         fleet_spread(intake->fleet, &ret_note->id, buffer_view(&envelope), NULL);
-    buffer_deinit(&body);
-    buffer_deinit(&envelope);
     return outcome == 0;
 }
 
@@ -223,11 +221,10 @@ struct batch { // records on their way to the new node
 
 static void batch_send(struct batch *batch)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     message_list_encode(batch->items, batch->count, &body);
     if (batch->count)
         (void)!stream_send(&batch->link->stream, JOIN_RECORDS, buffer_view(&body));
-    buffer_deinit(&body);
     batch->count = batch->bytes = 0;
 }
 
@@ -241,12 +238,11 @@ static void batch_add(struct batch *batch, struct bytes record)
 
 static void add_proof(struct intake *intake, struct batch *batch, const struct node_id *node)
 {
-    struct record_queue proof = {0};
+    CLEANUP(record_queue_deinit) struct record_queue proof = {0};
     struct record_id id;
     directory_prove(&intake->self->directory, node, &proof);
     while (record_queue_take(&proof, &id))
         batch_add(batch, directory_record_bytes(directory_find_record(&intake->self->directory, &id)));
-    record_queue_deinit(&proof);
 }
 
 static void add_member(struct intake *intake, struct batch *batch, const struct members_node *member)

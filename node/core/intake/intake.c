@@ -322,7 +322,7 @@ static bool is_introduction(const struct intake *intake, struct bytes record)
 
 void intake_peer_introduction(struct intake *intake, struct bytes payload)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
     const struct node_id nobody = {{0}};
     if (!message_list_decode(payload, &arena, &list))
@@ -332,7 +332,6 @@ void intake_peer_introduction(struct intake *intake, struct bytes payload)
             else
                 intake->self->rejected++;
         }
-    arena_deinit(&arena);
 }
 
 // What a node that has just started is told at once it alone did not know: a hundred that start together
@@ -340,7 +339,7 @@ void intake_peer_introduction(struct intake *intake, struct bytes payload)
 bool intake_peer_list(struct intake *intake, const struct node_id *from, struct bytes body)
 {
     bool is_news = gossip_was_equal(intake->fleet->gossip, GOSSIP_TABLE), has_new = false;
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
     size_t before = intake->self->table.records.count;
@@ -350,6 +349,5 @@ bool intake_peer_list(struct intake *intake, const struct node_id *from, struct 
         sync_fed(intake->net, from, is_news);
     if (has_new)
         follow(intake);
-    arena_deinit(&arena);
     return is_well_formed;
 }

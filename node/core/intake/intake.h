@@ -11,18 +11,6 @@
 #include "node/core/self/intake_outcome.h"
 #include "proto/bytes.h"
 
-struct answers;
-struct ask_question;
-struct causes;
-struct fleet;
-struct jobs;
-struct ledger;
-struct net;
-struct runs;
-struct schedule;
-struct self;
-struct takeovers;
-
 struct intake {
     struct self *self;
     struct fleet *fleet;

@@ -27,7 +27,7 @@ bool ledger_receive_read(struct self *self, struct bytes bytes,
     struct envelope envelope;
     struct record_id id;
     struct row_list items;
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     if (envelope_parse(bytes, &envelope))
         return false;
     const struct directory_node *node = directory_find(&self->directory, &envelope.signer);
@@ -39,7 +39,6 @@ bool ledger_receive_read(struct self *self, struct bytes bytes,
         row_list_get(&items, i, &row);
         each(context, &row);
     }
-    arena_deinit(&arena);
     return is_read && items.count > 0;
 }
 
@@ -134,7 +133,7 @@ static bool has_room(const struct intake *intake, const struct node_id *from)
 
 bool ledger_receive(struct intake *intake, const struct node_id *from, struct bytes body)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
     struct replication *keep = &intake->ledger->replication;
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
@@ -160,7 +159,6 @@ bool ledger_receive(struct intake *intake, const struct node_id *from, struct by
     // A copy of this node that stands aside told nobody else.
     if (is_well_formed && list.count && node_id_equal(from, &intake->self->id))
         anti_entropy_forget(intake->ledger);
-    arena_deinit(&arena);
     return is_well_formed;
 }
 
@@ -180,13 +178,12 @@ static void receive_item(void *context, const struct event_row *row)
 
 bool ledger_receive_provisional(struct intake *intake, const struct node_id *from, struct bytes body)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
     struct learning learning = {.intake = intake, .from = from};
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
     for (size_t i = 0; is_well_formed && i < list.count; i++)
         if (!ledger_receive_read(intake->self, list.items[i], receive_item, &learning))
             intake->self->rejected++;
-    arena_deinit(&arena);
     return is_well_formed;
 }

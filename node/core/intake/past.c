@@ -86,14 +86,13 @@ static int view_init(struct past_view *view, struct intake *intake, struct past_
 // Who joined after its end was never told of it.
 static void rank_witnesses(struct intake *intake, const struct past_view *view, struct owner_rank *ret_rank)
 {
-    struct node_id *late = NULL;
+    AUTO_FREE struct node_id *late = NULL;
     size_t count = 0, capacity = 0;
     for (const struct directory_node *node = NULL; (node = directory_next(&intake->self->directory, node));)
         if (directory_node_joined_ms(node) > view->item->until_ms &&
             !node_id_equal(&node->id, &intake->self->id))
             *APPEND(late, count, capacity) = node->id;
     owner_rank(intake->jobs, &view->job, late, count, ret_rank);
-    free(late);
 }
 
 // Is it for this node to settle it? The first may not know the old definition: then it is for the next. Who
@@ -448,7 +447,7 @@ void past_answered(struct intake *intake, struct answer *answer)
 {
     const struct past_item *asked = &intake->past.ask;
     struct past_item *item = past_find(&intake->past, asked->job, asked->life, asked->schedule_version);
-    struct past_view view = {0};
+    CLEANUP(view_deinit) struct past_view view = {0};
     bool goes_on = false;
     if (item && item->life == PAST_UNHEARD) {
         close_unheard(intake, answer);
@@ -460,7 +459,6 @@ void past_answered(struct intake *intake, struct answer *answer)
         if (!goes_on && is_first(intake, &view))
             settle(intake, &view, answer);
     }
-    view_deinit(&view);
     if (goes_on) {
         answer->local = false;
         ask(intake, answer, item);

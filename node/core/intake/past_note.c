@@ -112,13 +112,12 @@ static bool has_definition(const struct table_job *row, uint64_t life, uint64_t 
 {
     bool has = false;
     for (const struct table_record *record = NULL; !has && (record = table_job_next_record(row, record));) {
-        struct arena arena = {0};
+        CLEANUP(arena_deinit) struct arena arena = {0};
         struct definition definition;
         if (record->kind != TABLE_RECORD_DEFINITION || record->life != life)
             continue;
         table_record_definition(record, &arena, &definition);
         has = version == ANY_VERSION || definition.schedule_version == version;
-        arena_deinit(&arena);
     }
     return has;
 }
@@ -166,7 +165,7 @@ void past_follow(struct intake *intake, struct table_job *row, const struct job 
     if (intake->self->is_ready && has_gap(intake, row, job))
         note_unheard(intake, row, item.job);
     for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));) {
-        struct arena arena = {0};
+        CLEANUP(arena_deinit) struct arena arena = {0};
         struct definition definition;
         if (record->kind != TABLE_RECORD_DEFINITION || !table_record_counts(record) ||
             (record == row->active && row->record_count == 1))
@@ -194,7 +193,6 @@ void past_follow(struct intake *intake, struct table_job *row, const struct job 
             until_ms = MIN_OF(until_ms, item.since_ms);
             item.is_end_unheard = false; // the versions before ended with the next
         }
-        arena_deinit(&arena);
     }
 }
 

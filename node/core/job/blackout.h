@@ -11,7 +11,6 @@
 #include "proto/reason.h"
 
 struct definition;
-struct due;
 struct job;
 struct trigger_state;
 struct trigger_error;

@@ -24,14 +24,7 @@
 #include "proto/limits.h"
 #include "proto/name.h"
 
-struct blackout;
-struct definition;
 struct directory_node;
-struct due;
-struct fleet;
-struct self;
-struct streak;
-struct table_job;
 
 // Events that a trigger dropped because of a throttle or rate limit. Written by the trigger modules.
 struct trigger_drops {

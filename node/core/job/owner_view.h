@@ -8,9 +8,7 @@
 #include "gossip/rendezvous.h"
 #include "proto/ids.h"
 
-struct directory_node;
 struct jobs;
-struct member_zones;
 
 struct owner_view_node { // counted: heard, not dead, no doubt about its key
     const struct directory_node *entry;

@@ -13,7 +13,6 @@
 
 struct job;
 struct jobs;
-struct known_key;
 
 struct placement_wish {
     const struct known_key *key;

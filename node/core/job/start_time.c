@@ -22,11 +22,10 @@ static int64_t ordered_ms(const struct jobs *jobs, const struct known_key *key)
 {
     const struct table_record *record =
         table_find_record(&jobs->self->table, &(struct record_id){key->cause});
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct order order = {0};
     if (record && record->kind == TABLE_RECORD_ORDER)
         table_record_order(record, &arena, &order);
-    arena_deinit(&arena);
     return order.not_before_ms;
 }
 

@@ -190,23 +190,21 @@ void history_part(struct history *gather, history_find_trigger *find_trigger, co
 {
     remove_outgrown(gather);
     size_t original_count = gather->count;
-    bool *is_parted = base_alloc(original_count + 1, sizeof *is_parted);
+    AUTO_FREE bool *is_parted = base_alloc(original_count + 1, sizeof *is_parted);
     for (size_t i = 0; i < original_count; i++) {
         const struct history_due stretch = gather->items[i];
         struct series series;
         size_t told_count = 0;
         if (stretch.count == 1 || !find_series(&stretch, find_trigger(context, &stretch), &series))
             continue;
-        struct span *told = find_told(gather, original_count, &gather->items[i], &told_count);
+        AUTO_FREE struct span *told = find_told(gather, original_count, &gather->items[i], &told_count);
         is_parted[i] = told_count > 0;
         if (is_parted[i])
             add_pieces(gather, &stretch, &series, told, told_count);
-        free(told);
     }
     for (size_t i = 0; i < original_count; i++)
         if (is_parted[i])
             gather->items[i].count = 0;
-    free(is_parted);
     remove_parted(gather);
 }
 

@@ -102,10 +102,7 @@ struct ledger_occurrence known_occurrence(const char *job, uint64_t life, const 
 
 struct known_attempt *known_find_attempt(const struct known_due *due, const struct run_id *run)
 {
-    for (size_t i = 0; i < due->attempt_count; i++)
-        if (run_id_equal(&due->attempts[i].run, run))
-            return &due->attempts[i];
-    return NULL;
+    return FIND_BY(due->attempts, due->attempt_count, run, run);
 }
 
 static struct known_attempt *attempt_add(const struct known *known, struct known_due *due,

@@ -11,7 +11,6 @@
 
 struct definition;
 struct known;
-struct known_attempt;
 struct known_due;
 struct known_key;
 

@@ -60,7 +60,6 @@ struct rollout rollout_of(const struct known *known, const struct definition *de
         if (claimed_ms && (!rollout.begun_ms || claimed_ms < rollout.begun_ms))
             rollout.begun_ms = claimed_ms;
         rollout.claimed_ms = MAX_OF(rollout.claimed_ms, claimed_ms);
-        rollout.again_count += rollout_is_to_repeat(definition, whole, part);
         if (is_open(definition, part))
             rollout.open_count++;
         else

@@ -20,7 +20,6 @@ struct rollout {         // of the parts that are known
     uint32_t ok_count;
     uint32_t failed_count;    // timed out, lost and denied too
     uint32_t fresh_count;     // of those: since the last stop
-    uint32_t again_count;     // of those: to be tried again now that it was resumed
     uint32_t unrun_count;     // missed, skipped, blocked, cancelled
     enum ledger_status unrun; // the highest of these
     int64_t begun_ms;         // wall: the first was claimed; 0: none was

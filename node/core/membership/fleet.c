@@ -130,7 +130,7 @@ void fleet_renew(struct fleet *fleet)
 static void take_member(struct fleet *fleet, const struct envelope *envelope,
                         const struct gossip_record *record)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct member_alive alive;
     struct member_leave leave;
     struct member_suspicion suspicion;
@@ -143,19 +143,16 @@ static void take_member(struct fleet *fleet, const struct envelope *envelope,
         (void)gossip_add_suspicion(fleet->gossip, record, &suspicion);
     else
         fleet->self->rejected++;
-    arena_deinit(&arena);
 }
 
 // Older than what we hold: whoever sent it is told so, and that is all, be it signed or not.
 static bool is_stale(const struct members_node *member, const struct envelope *envelope)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct member_alive alive;
-    bool is_stale = member->record.size && envelope->kind == ENVELOPE_ALIVE &&
-                    member_alive_decode(envelope->body, &arena, &alive) == 0 &&
-                    claims_compare(alive.generation, alive.incarnation, member) < 0;
-    arena_deinit(&arena);
-    return is_stale;
+    return member->record.size && envelope->kind == ENVELOPE_ALIVE &&
+           member_alive_decode(envelope->body, &arena, &alive) == 0 &&
+           claims_compare(alive.generation, alive.incarnation, member) < 0;
 }
 
 // Signatures cost more than all else when a fleet starts, as members tell each other whole lists. Nearly all

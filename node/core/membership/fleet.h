@@ -18,9 +18,7 @@
 #include "proto/member.h"
 
 struct directory_node;
-struct gossip;
 struct gossip_record;
-struct self;
 
 enum {
     FLEET_CLASS_RECORD = RUMOR_NEWS, // a signed record, whole

@@ -21,11 +21,10 @@
 static void answer(struct takeovers *takeovers, const struct message_tell *tell, enum message_tell_word word)
 {
     struct message_tell said = *tell;
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     said.word = word;
     message_tell_encode(&said, &body);
     (void)links_send(takeovers->net, &tell->claim.epoch.node, MESSAGE_TELL, buffer_view(&body));
-    buffer_deinit(&body);
 }
 
 static bool is_well_made(const struct job *job, const struct ledger_claim *claim)

@@ -84,10 +84,7 @@ static void forget_asked(struct job *job)
 
 static struct job_takeover_peer *find_asked(const struct job *job, const struct node_id *id)
 {
-    for (size_t i = 0; i < job->takeover.peer_count; i++)
-        if (node_id_equal(&job->takeover.peers[i].id, id))
-            return &job->takeover.peers[i];
-    return NULL;
+    return FIND_BY(job->takeover.peers, job->takeover.peer_count, id, id);
 }
 
 bool takeover_asks(const struct job *job, const struct node_id *id)
@@ -313,12 +310,11 @@ static void send_takes(struct takeovers *takeovers, const struct node_id *to,
                        const struct message_take_job *items, size_t count)
 {
     for (size_t at = 0; at < count;) {
-        struct buffer body = {0};
+        CLEANUP(buffer_deinit) struct buffer body = {0};
         size_t written = message_take_encode(items + at, count - at, &body);
         assert(written > 0); // or it would go on for ever
         at += written;
         links_send(takeovers->net, to, MESSAGE_TAKE, buffer_view(&body));
-        buffer_deinit(&body);
     }
 }
 
@@ -340,7 +336,7 @@ static size_t room_at(const struct takeovers *takeovers, const struct node_id *i
 // them.
 static void ask_node(struct takeovers *takeovers, size_t from, const struct node_id *to)
 {
-    struct message_take_job *items = NULL;
+    AUTO_FREE struct message_take_job *items = NULL;
     size_t count = 0, capacity = 0, room = room_at(takeovers, to);
     for (size_t i = from; i < takeovers->unsent_count && count < room; i++) {
         const struct job *job = takeovers->jobs->by_index[takeovers->unsent[i]];
@@ -352,7 +348,6 @@ static void ask_node(struct takeovers *takeovers, size_t from, const struct node
     }
     assert(count > 0);
     send_takes(takeovers, to, items, count);
-    free(items);
     struct link *link = links_find_node(takeovers->net, to);
     if (!link)
         return;
@@ -522,7 +517,7 @@ static void answered(struct takeovers *takeovers, const struct node_id *from,
 
 bool takeover_answered(struct takeovers *takeovers, const struct node_id *from, struct bytes body)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_taken taken;
     bool is_well_formed = message_taken_decode(body, &arena, &taken) == 0;
     for (size_t i = 0; is_well_formed && i < taken.count; i++)
@@ -533,6 +528,5 @@ bool takeover_answered(struct takeovers *takeovers, const struct node_id *from, 
         link->take_count -= MIN_OF(link->take_count, taken.count);
         link->taken_ms = takeovers->self->now_ms;
     }
-    arena_deinit(&arena);
     return is_well_formed;
 }

@@ -50,15 +50,8 @@
 #include "proto/name.h"
 
 struct event_row;
-struct fleet;
 struct job;
-struct jobs;
 struct known_due;
-struct ledger;
-struct net;
-struct runs;
-struct schedule;
-struct self;
 
 enum {
     TAKEOVER_AGAIN_MS = 1000,             // an unanswered question is repeated

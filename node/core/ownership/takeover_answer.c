@@ -80,12 +80,11 @@ static void send_taken(struct takeovers *takeovers, const struct node_id *to,
                        const struct message_taken_job *jobs, size_t count)
 {
     for (size_t at = 0; at < count;) {
-        struct buffer body = {0};
+        CLEANUP(buffer_deinit) struct buffer body = {0};
         size_t written = message_taken_encode(jobs + at, count - at, &body);
         assert(written > 0); // or it would go on for ever
         at += written;
         links_send(takeovers->net, to, MESSAGE_TAKEN, buffer_view(&body));
-        buffer_deinit(&body);
     }
 }
 
@@ -289,7 +288,7 @@ static void answer_take(struct takeovers *takeovers, const struct node_id *from,
                         const struct message_take *take, uint64_t until_ms)
 {
     struct takeover_answer *answer = base_alloc(1, sizeof *answer);
-    struct message_taken_job *refused = base_alloc(take->count, sizeof *refused);
+    AUTO_FREE struct message_taken_job *refused = base_alloc(take->count, sizeof *refused);
     size_t refused_count = 0;
     tree_init(&answer->records, by_id);
     answer->to = *from;
@@ -316,7 +315,6 @@ static void answer_take(struct takeovers *takeovers, const struct node_id *from,
     }
     assert(answer->item_count + refused_count <= take->count);
     send_taken(takeovers, from, refused, refused_count);
-    free(refused);
     if (answer->item_count)
         begin(takeovers, answer);
     else
@@ -325,13 +323,12 @@ static void answer_take(struct takeovers *takeovers, const struct node_id *from,
 
 bool takeover_asked(struct takeovers *takeovers, const struct node_id *from, struct bytes body)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_take take;
     bool is_well_formed = message_take_decode(body, &arena, &take) == 0;
     // Up to where a job is decided it may know by a time that never was; it is asked again in a second.
     if (is_well_formed && takeovers->self->is_ready && !clock_is_in_doubt(takeovers->self))
         answer_take(takeovers, from, &take, takeovers->self->now_ms + TAKEOVER_AGAIN_MS);
-    arena_deinit(&arena);
     return is_well_formed;
 }
 
@@ -351,19 +348,18 @@ static size_t answer_together(struct takeovers *takeovers, const struct takeover
     while (together < count && ready[together].until_ms == ready->until_ms &&
            node_id_equal(&ready[together].from, &ready->from))
         together++;
-    struct message_take_job *jobs = base_alloc(together, sizeof *jobs);
+    AUTO_FREE struct message_take_job *jobs = base_alloc(together, sizeof *jobs);
     for (size_t i = 0; i < together; i++)
         jobs[i] = ready[i].asked;
     answer_take(takeovers, &ready->from, &(struct message_take){.jobs = jobs, .count = together},
                 ready->until_ms);
-    free(jobs);
     return together;
 }
 
 // Most go on waiting, and stay where they are.
 void takeover_answer_waiting(struct takeovers *takeovers, bool all)
 {
-    struct takeover_waiting *ready = base_alloc(takeovers->waiting_count + 1, sizeof *ready);
+    AUTO_FREE struct takeover_waiting *ready = base_alloc(takeovers->waiting_count + 1, sizeof *ready);
     size_t kept = 0, count = 0;
     takeovers->has_come = false;
     if (all)
@@ -379,7 +375,6 @@ void takeover_answer_waiting(struct takeovers *takeovers, bool all)
     takeovers->waiting_count = kept;
     for (size_t i = 0; i < count;)
         i += answer_together(takeovers, ready + i, count - i);
-    free(ready);
 }
 
 // --- what the disk says ---
@@ -458,13 +453,11 @@ bool takeover_row(struct takeovers *takeovers, uint64_t number, const struct eve
 static bool send_records(struct takeovers *takeovers, const struct takeover_answer *answer)
 {
     size_t count = 0;
-    struct bytes *envelopes = base_alloc(answer->records.count + 1, sizeof *envelopes);
+    AUTO_FREE struct bytes *envelopes = base_alloc(answer->records.count + 1, sizeof *envelopes);
     for (const struct takeover_record *record = tree_find_first(&answer->records); record;
          record = tree_find_after(&answer->records, &record->id))
         envelopes[count++] = buffer_view(&record->envelope);
-    bool is_sent = replication_send(takeovers->ledger, &answer->to, envelopes, count);
-    free(envelopes);
-    return is_sent;
+    return replication_send(takeovers->ledger, &answer->to, envelopes, count);
 }
 
 // What TAKEN says, with the memory it points to.

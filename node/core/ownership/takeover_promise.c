@@ -22,12 +22,11 @@ static void write_meta(struct takeovers *takeovers, const char *name, struct byt
 
 void takeover_write_promise(struct takeovers *takeovers, const struct job *job)
 {
-    struct buffer value = {0};
+    CLEANUP(buffer_deinit) struct buffer value = {0};
     buffer_add_u64(&value, job->life);
     buffer_add_u64(&value, job->tenure.promised.number);
     buffer_add(&value, job->tenure.promised.node.b, sizeof job->tenure.promised.node.b);
     write_meta(takeovers, job->name, buffer_view(&value));
-    buffer_deinit(&value);
 }
 
 void takeover_forget(struct takeovers *takeovers, const struct job *job)
@@ -81,8 +80,7 @@ void takeover_load(struct takeovers *takeovers, const char *key, struct bytes va
     const struct table_job *row = jobs_row(takeovers->jobs, name);
     struct job *job = jobs_find(takeovers->jobs, name);
     struct takeover_promise promise = {0};
-    struct reader reader;
-    reader_init(&reader, value);
+    struct reader reader = reader_of(value);
     promise.life = reader_u64(&reader);
     promise.epoch.number = reader_u64(&reader);
     reader_copy(&reader, promise.epoch.node.b, sizeof promise.epoch.node.b);

@@ -16,10 +16,7 @@
 
 static struct anti_entropy_peer *find_peer(struct anti_entropy_page *page, const struct node_id *id)
 {
-    for (size_t i = 0; i < page->peer_count; i++)
-        if (node_id_equal(&page->peers[i].id, id))
-            return &page->peers[i];
-    return NULL;
+    return FIND_BY(page->peers, page->peer_count, id, id);
 }
 
 static bool is_under_way(const struct anti_entropy_page *page, uint64_t number)
@@ -159,7 +156,7 @@ static void ask_peer(struct ledger *ledger, const struct anti_entropy_peer *peer
 {
     const struct anti_entropy_page *page = &ledger->anti_entropy.page;
     struct message_compare compare = {.number = page->number, .moment_ms = page->moment_ms};
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     compare.jobs = base_alloc(page->job_count, sizeof *compare.jobs);
     for (size_t i = 0; i < page->job_count; i++) {
         const struct anti_entropy_job *job = &page->jobs[i];
@@ -173,7 +170,6 @@ static void ask_peer(struct ledger *ledger, const struct anti_entropy_peer *peer
     }
     message_compare_encode(&compare, &body);
     (void)links_send(ledger->net, &peer->id, MESSAGE_COMPARE, buffer_view(&body));
-    buffer_deinit(&body);
     free(compare.jobs);
 }
 
@@ -270,7 +266,7 @@ static void offer_next(struct ledger *ledger, struct anti_entropy_peer *peer)
 {
     if (peer->is_offered || peer->reading || peer->offered_size == peer->ids.size)
         return;
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     const struct message_offer offer = {
         .number = ledger->anti_entropy.page.number,
         .ids = (const struct hash *)(peer->ids.data + peer->offered_size),
@@ -279,7 +275,6 @@ static void offer_next(struct ledger *ledger, struct anti_entropy_peer *peer)
     peer->is_offered = true;
     message_offer_encode(&offer, &body);
     (void)links_send(ledger->net, &peer->id, MESSAGE_OFFER, buffer_view(&body));
-    buffer_deinit(&body);
 }
 
 bool anti_entropy_lacked(struct ledger *ledger, const struct node_id *from, struct bytes body)
@@ -326,10 +321,7 @@ static void hold(struct ledger *ledger, struct anti_entropy_look *look, struct b
 
 static struct anti_entropy_look *find_look(struct ledger *ledger, uint64_t query)
 {
-    for (size_t i = 0; i < ledger->anti_entropy.look_count; i++)
-        if (ledger->anti_entropy.looks[i].query == query)
-            return &ledger->anti_entropy.looks[i];
-    return NULL;
+    return FIND_BY(ledger->anti_entropy.looks, ledger->anti_entropy.look_count, query, &query);
 }
 
 bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_row *row)
@@ -405,9 +397,8 @@ bool anti_entropy_rows_done(struct ledger *ledger, uint64_t query, bool more)
     struct anti_entropy_look *found = find_look(ledger, query);
     if (!found)
         return false;
-    struct anti_entropy_look look = *found; // what follows may add others
+    CLEANUP(anti_entropy_look_deinit) struct anti_entropy_look look = *found; // what follows may add others
     *found = ledger->anti_entropy.looks[--ledger->anti_entropy.look_count];
     look_is_done(ledger, &look, more);
-    anti_entropy_look_deinit(&look);
     return true;
 }

@@ -11,10 +11,7 @@
 
 static struct anti_entropy_question *find_question(struct ledger *ledger, const struct node_id *from)
 {
-    for (size_t i = 0; i < ledger->anti_entropy.question_count; i++)
-        if (node_id_equal(&ledger->anti_entropy.questions[i].from, from))
-            return &ledger->anti_entropy.questions[i];
-    return NULL;
+    return FIND_BY(ledger->anti_entropy.questions, ledger->anti_entropy.question_count, from, from);
 }
 
 // While one question of a node is being answered, its next one is not: it asks again.
@@ -40,12 +37,11 @@ static void ask_disk(struct ledger *ledger, const struct node_id *from, const st
 
 bool anti_entropy_asked(struct ledger *ledger, const struct node_id *from, struct bytes body)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_compare compare;
     bool is_well_formed = message_compare_decode(body, &arena, &compare) == 0;
     if (is_well_formed && compare.count)
         ask_disk(ledger, from, &compare);
-    arena_deinit(&arena);
     return is_well_formed;
 }
 
@@ -78,12 +74,11 @@ bool anti_entropy_offered(struct ledger *ledger, const struct node_id *from, str
 
 static void send_lacking(struct ledger *ledger, const struct anti_entropy_look *look, struct bytes missing)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     const struct message_offer lack = {
         .number = look->number, .ids = (const struct hash *)missing.data, .count = missing.size / HASH_SIZE};
     message_offer_encode(&lack, &body);
     (void)links_send(ledger->net, &look->peer, MESSAGE_LACK, buffer_view(&body));
-    buffer_deinit(&body);
 }
 
 void anti_entropy_answer_row(struct ledger *ledger, const struct anti_entropy_look *look,
@@ -111,10 +106,9 @@ void anti_entropy_answer_done(struct ledger *ledger, const struct anti_entropy_l
     assert(question && question->reading > 0 && question->compared);
     if (--question->reading)
         return;
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     message_compared_encode(question->compared, &body);
     (void)links_send(ledger->net, &question->from, MESSAGE_COMPARED, buffer_view(&body));
-    buffer_deinit(&body);
     free(question->compared);
     *question = ledger->anti_entropy.questions[--ledger->anti_entropy.question_count];
 }

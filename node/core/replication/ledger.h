@@ -16,11 +16,6 @@
 #include "node/core/replication/replication.h"
 #include "node/core/replication/retention.h"
 
-struct fleet;
-struct jobs;
-struct net;
-struct self;
-
 struct ledger {
     struct self *self;
     struct fleet *fleet;

@@ -11,10 +11,6 @@
 
 struct job;
 struct ledger;
-struct ledger_claim;
-struct ledger_cursor;
-struct ledger_result;
-struct ledger_verdict;
 struct node_id;
 
 struct ledger_writer {

@@ -28,7 +28,7 @@ void provisional_tell(struct ledger *ledger, enum envelope_kind kind, struct byt
 {
     struct node_id holders[REPLICATION_HOLDER_MAX];
     size_t count = replication_find_holders(ledger, &job, 1, holders);
-    struct buffer envelope = {0}, message = {0};
+    CLEANUP(buffer_deinit) struct buffer envelope = {0}, message = {0};
     if (!count)
         return;
     envelope_sign(&ledger->self->signer, kind, body, &envelope);
@@ -37,8 +37,6 @@ void provisional_tell(struct ledger *ledger, enum envelope_kind kind, struct byt
     for (size_t i = 0; i < count; i++)
         if (fleet_is_counted(ledger->fleet, &holders[i]))
             links_send(ledger->net, &holders[i], MESSAGE_PROVISIONAL, buffer_view(&message));
-    buffer_deinit(&message);
-    buffer_deinit(&envelope);
 }
 
 static void remove_item(struct provisional *provisional, size_t at)

@@ -91,20 +91,16 @@ bool replication_send(struct ledger *ledger, const struct node_id *to, const str
 {
     bool is_sent = true;
     for (size_t at = 0; is_sent && at < count;) {
-        struct buffer body = {0};
+        CLEANUP(buffer_deinit) struct buffer body = {0};
         at += message_list_encode(envelopes + at, count - at, &body);
         is_sent = links_send(ledger->net, to, MESSAGE_KEEP, buffer_view(&body));
-        buffer_deinit(&body);
     }
     return is_sent;
 }
 
 static struct replication_holder *find_holder(const struct replication_item *item, const struct node_id *id)
 {
-    for (size_t i = 0; i < item->holder_count; i++)
-        if (node_id_equal(&item->holders[i].id, id))
-            return &item->holders[i];
-    return NULL;
+    return FIND_BY(item->holders, item->holder_count, id, id);
 }
 
 // Results are never put off: they come no faster than runs end, and who takes a job must have them before the
@@ -190,11 +186,10 @@ void replication_record_at(struct ledger *ledger, const struct hash *id, struct 
 
 void replication_hand_over(struct ledger *ledger, const struct node_id *to)
 {
-    struct bytes *envelopes = base_alloc(ledger->replication.count + 1, sizeof *envelopes);
+    AUTO_FREE struct bytes *envelopes = base_alloc(ledger->replication.count + 1, sizeof *envelopes);
     for (size_t i = 0; i < ledger->replication.count; i++)
         envelopes[i] = buffer_view(&ledger->replication.items[i].envelope);
     (void)replication_send(ledger, to, envelopes, ledger->replication.count);
-    free(envelopes);
 }
 
 void replication_await(struct ledger *ledger, const struct hash *id)
@@ -290,7 +285,7 @@ bool replication_acknowledged(struct ledger *ledger, const struct node_id *from,
 static void acknowledge(struct ledger *ledger, size_t first, const struct node_id *to)
 {
     struct replication *keep = &ledger->replication;
-    struct buffer ids = {0}, body = {0};
+    CLEANUP(buffer_deinit) struct buffer ids = {0}, body = {0};
     size_t kept = first;
     for (size_t i = first; i < keep->receipt_count; i++) {
         const struct replication_receipt receipt = keep->receipts[i];
@@ -304,8 +299,6 @@ static void acknowledge(struct ledger *ledger, size_t first, const struct node_i
     keep->receipt_count = kept;
     message_ids_encode((const struct hash *)ids.data, ids.size / HASH_SIZE, &body);
     links_send(ledger->net, to, MESSAGE_KEPT, buffer_view(&body));
-    buffer_deinit(&body);
-    buffer_deinit(&ids);
 }
 
 void replication_settled(struct ledger *ledger)

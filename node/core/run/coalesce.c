@@ -131,10 +131,9 @@ static void write_ends(struct runs *runs, const char *job)
 
 static void tell_end(struct runs *runs, const struct ledger_result *result)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     ledger_results_encode(result, 1, &body);
     provisional_tell(runs->ledger, ENVELOPE_RESULT, buffer_view(&body), result->occurrence.job);
-    buffer_deinit(&body);
 }
 
 bool coalesce_end(struct runs *runs, struct job *job, const struct ledger_result *result)
@@ -180,10 +179,9 @@ static void write_verdict(struct runs *runs, size_t at)
 
 static void tell_verdict(struct runs *runs, const struct ledger_verdict *verdict)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     ledger_verdicts_encode(verdict, 1, &body);
     provisional_tell(runs->ledger, ENVELOPE_VERDICT, buffer_view(&body), verdict->occurrence.job);
-    buffer_deinit(&body);
 }
 
 void coalesce_verdict(struct runs *runs, const struct ledger_verdict *verdict, uint64_t step_ms)

@@ -103,7 +103,7 @@ static void encode(const struct row_list *items, struct buffer *out)
 static uint64_t write_record(struct runs *runs, const struct batch *batch)
 {
     assert(batch->items.count > 0); // or it would go on for ever
-    struct buffer body = {0}, envelope = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     encode(&batch->items, &body);
     struct record_id id = envelope_sign(&runs->self->signer, batch->kind, buffer_view(&body), &envelope);
     const struct effect_write write = {.kind = EFFECT_WRITE_LEDGER,
@@ -116,8 +116,6 @@ static uint64_t write_record(struct runs *runs, const struct batch *batch)
     uint64_t ticket = outbox_write(&runs->self->outbox, &write);
     offer_to_keepers(runs, batch, &id.hash, buffer_view(&envelope));
     tell_followers(runs, batch, &id.hash, buffer_view(&envelope));
-    buffer_deinit(&envelope);
-    buffer_deinit(&body);
     return ticket;
 }
 

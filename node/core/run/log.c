@@ -173,7 +173,7 @@ static bool fits(const struct log *log)
 static void write_record(struct runs *runs, struct log *log, const struct ledger_segment *segments,
                          size_t count)
 {
-    struct buffer body = {0}, envelope = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     ledger_segments_encode(segments, count, &body);
     struct record_id id = envelope_sign(&runs->self->signer, ENVELOPE_SEGMENT, buffer_view(&body), &envelope);
     const struct effect_write write = {.kind = EFFECT_WRITE_SEGMENT,
@@ -185,8 +185,6 @@ static void write_record(struct runs *runs, struct log *log, const struct ledger
     const char *job = log->job;
     log->ticket = outbox_write(&runs->self->outbox, &write);
     replication_record(runs->ledger, &id.hash, buffer_view(&envelope), &job, 1);
-    buffer_deinit(&envelope);
-    buffer_deinit(&body);
 }
 
 void log_flush(struct runs *runs, struct log *log)

@@ -168,7 +168,7 @@ void runs_results_written(struct runs *runs, uint64_t ticket)
 
 void runs_settled(struct runs *runs)
 {
-    struct run_id *ids = base_alloc(runs->end_count + 1, sizeof *ids);
+    AUTO_FREE struct run_id *ids = base_alloc(runs->end_count + 1, sizeof *ids);
     size_t kept = 0, count = 0;
     for (size_t i = 0; i < runs->end_count; i++) {
         struct run_end *end = runs->ends[i];
@@ -181,7 +181,6 @@ void runs_settled(struct runs *runs)
     }
     runs->end_count = kept;
     runs_acknowledge(runs, ids, count);
-    free(ids);
     for (size_t i = 0; i < runs->count; i++)
         if (!runs->items[i]->output_ended)
             log_release(runs, &runs->items[i]->log, RUNS_RELEASE_BYTES);

@@ -20,12 +20,7 @@
 #include "proto/ids.h"
 #include "proto/name.h"
 
-struct answers;
-struct causes;
 struct job;
-struct jobs;
-struct ledger;
-struct self;
 
 enum {
     RUNS_RELEASE_BYTES = 4096, // kept output leaves the pipes at once when it is so much, else at a tick

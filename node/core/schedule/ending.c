@@ -30,12 +30,11 @@ static void take_patterns(const struct schedule *schedule, const struct job *job
     }
     const struct table_record *record =
         table_find_record(&schedule->self->table, &(struct record_id){run->start.definition});
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition definition = {0};
     if (record && record->kind == TABLE_RECORD_DEFINITION)
         table_record_definition(record, &arena, &definition);
     look_for(run, &definition);
-    arena_deinit(&arena);
 }
 
 void ending_prepare(struct schedule *schedule, struct run *run)

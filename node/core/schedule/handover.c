@@ -76,12 +76,11 @@ static void say(struct schedule *schedule, const struct job *job, struct handove
     const struct known_key key = key_of(item);
     const struct message_tell tell = {word, item->tries >= HANDOVER_PATIENCE_TRIES, item->since_ms,
                                       item->claim};
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     if (job->spec.has_dependencies && item->tries <= HANDOVER_PATIENCE_TRIES)
         (void)ends_send(schedule->causes, job, &key, &item->claim.executor);
     message_tell_encode(&tell, &body);
     (void)links_send(schedule->net, &item->claim.executor, MESSAGE_TELL, buffer_view(&body));
-    buffer_deinit(&body);
 }
 
 // Its next ping will tell how it really is.

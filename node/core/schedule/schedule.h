@@ -20,21 +20,11 @@
 #include "proto/frame.h"
 #include "proto/ledger.h"
 
-struct answers;
-struct causes;
-struct fleet;
 struct job;
-struct jobs;
 struct jobs_pending;
 struct trigger_state;
-struct ledger;
-struct net;
-struct permits;
 struct queue_entry;
 struct run;
-struct runs;
-struct self;
-struct self_pause_reading;
 
 enum {
     SCHEDULE_AHEAD_MS = 2000,              // a claim is written this long before its due time

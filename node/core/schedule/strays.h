@@ -14,7 +14,6 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-struct frame;
 struct event_output;
 struct job;
 struct run;
@@ -24,8 +23,6 @@ enum {
     STRAYS_COUNT_MAX = 2 * LIMIT_RUNNING_COUNT_MAX, // that it runs, and that it ended
     STRAYS_WAIT_MS = 60000,                         // after the start of this process
 };
-
-struct strays_output;
 
 struct strays {
     struct frame *items; // owned, in the order they came; without data

@@ -16,8 +16,7 @@ uint64_t clock_store(struct self *self, const char *key, int64_t value_ms)
 
 void clock_load(struct self *self, const char *key, struct bytes value)
 {
-    struct reader reader;
-    reader_init(&reader, value);
+    struct reader reader = reader_of(value);
     int64_t value_ms = (int64_t)reader_u64(&reader);
     if (!reader_is_done(&reader) || value_ms < 0 || value_ms > LIMIT_WALL_MS_MAX)
         return;

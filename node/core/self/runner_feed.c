@@ -37,12 +37,11 @@ void runner_feed_stops(struct self *self)
 
 void runner_feed_node(struct self *self, const struct node_id *id)
 {
-    struct record_queue proof = {0};
+    CLEANUP(record_queue_deinit) struct record_queue proof = {0};
     struct record_id record;
     directory_prove(&self->directory, id, &proof);
     while (record_queue_take(&proof, &record))
         runner_feed_bytes(self, directory_record_bytes(directory_find_record(&self->directory, &record)));
-    record_queue_deinit(&proof);
 }
 
 void runner_feed_all(struct self *self)

@@ -10,7 +10,6 @@
 #include "proto/name.h"
 
 struct self;
-struct zone;
 
 struct zones_item {
     char name[NAME_ROOM * 2];

@@ -58,13 +58,12 @@ uint64_t discovery_deadline_ms(const struct net *net)
 static void call(struct net *net, const struct address *address, bool is_lonely)
 {
     struct datagram_nonce nonce;
-    struct buffer packet = {0};
+    CLEANUP(buffer_deinit) struct buffer packet = {0};
     const struct beacon beacon = {net->self->id, is_lonely};
     random_fill(&net->self->random, &nonce, sizeof nonce);
     beacon_seal(&beacon, net->discovery.key, &nonce, &packet);
     net->self->meter.sent_bytes[METER_MEMBERSHIP] += packet.size;
     outbox_datagram(&net->self->outbox, address, buffer_view(&packet));
-    buffer_deinit(&packet);
 }
 
 void discovery_call(struct net *net, const struct address *address)

@@ -77,10 +77,7 @@ const struct directory_record *door_guests_next_open(const struct net *net,
 
 struct door_guest *door_guests_find(struct net *net, uint64_t link)
 {
-    for (size_t i = 0; i < net->door.count; i++)
-        if (net->door.guests[i].link == link)
-            return &net->door.guests[i];
-    return NULL;
+    return FIND_BY(net->door.guests, net->door.count, link, &link);
 }
 
 void door_guests_gone(struct net *net, uint64_t link)

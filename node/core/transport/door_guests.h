@@ -8,7 +8,6 @@
 #include "proto/envelope.h"
 #include "proto/ids.h"
 
-struct directory_record;
 struct invite;
 struct net;
 

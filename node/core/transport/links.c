@@ -117,11 +117,10 @@ static void write_detour(struct net *net, struct link *link, struct bytes output
     struct message_detour detour = {
         .to = link->far, .from = net->self->id, .channel = link->channel, .is_caller = !link->is_accepted};
     for (size_t at = 0; at < output.size; at += MESSAGE_DETOUR_SIZE_MAX) {
-        struct buffer body = {0};
+        CLEANUP(buffer_deinit) struct buffer body = {0};
         detour.bytes = bytes_of(output.data + at, MIN_OF(output.size - at, (size_t)MESSAGE_DETOUR_SIZE_MAX));
         message_detour_encode(&detour, &body);
         (void)links_send_direct(net, &link->via, MESSAGE_DETOUR, buffer_view(&body));
-        buffer_deinit(&body);
     }
 }
 

@@ -10,9 +10,6 @@
 #include "node/core/transport/peers.h"
 #include "node/core/transport/sync.h"
 
-struct fleet;
-struct self;
-
 struct net {
     struct self *self;
     struct fleet *fleet;

@@ -137,12 +137,11 @@ static void send_question(struct net *net, struct peers_peer *peer, const struct
 {
     struct datagram_question question;
     struct datagram_nonce nonce;
-    struct buffer packet = {0};
+    CLEANUP(buffer_deinit) struct buffer packet = {0};
     random_fill(&net->self->random, &question, sizeof question);
     random_fill(&net->self->random, &nonce, sizeof nonce);
     datagram_ask(&net->peers.local, &peer->datagram, &question, &nonce, &packet);
     peers_send_packet(net, to, &packet);
-    buffer_deinit(&packet);
 }
 
 static void ask(struct net *net, struct peers_peer *peer, const struct address *to)
@@ -171,10 +170,9 @@ static void wait_for_session(struct peers_peer *peer, const struct address *to, 
 static void seal_and_send(struct net *net, struct peers_peer *peer, const struct address *to,
                           struct bytes data)
 {
-    struct buffer packet = {0};
+    CLEANUP(buffer_deinit) struct buffer packet = {0};
     if (datagram_seal(&net->peers.local, &peer->datagram, data, &packet) == 0)
         peers_send_packet(net, to, &packet);
-    buffer_deinit(&packet);
 }
 
 void peers_send(struct net *net, const struct node_id *to, const struct address *address, struct bytes data)

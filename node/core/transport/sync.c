@@ -162,8 +162,7 @@ static bool is_told(const struct members_node *member)
 // Stands for a member's word: the beginning of its signature.
 static uint64_t mark_of(const struct members_node *member)
 {
-    struct reader reader;
-    reader_init(&reader, buffer_view(&member->record));
+    struct reader reader = reader_of(buffer_view(&member->record));
     (void)reader_bytes(&reader, ENVELOPE_SIGNATURE_OFFSET);
     return reader_u64(&reader);
 }
@@ -238,23 +237,21 @@ bool sync_members_wanted(struct net *net, const struct node_id *from, struct byt
     const size_t count = reader_u16(&reader);
     if (reader.failed || count > reader.rest.size / sizeof(uint64_t))
         return false;
-    uint64_t *marks = base_alloc(count + 1, sizeof *marks);
+    AUTO_FREE uint64_t *marks = base_alloc(count + 1, sizeof *marks);
     for (size_t i = 0; i < count; i++)
         marks[i] = reader_u64(&reader);
     qsort(marks, count, sizeof *marks, compare_marks);
     if (send_members(net, from, marks, count) < count && !is_return_request)
         ask_members(net, from, SYNC_MEMBERS_TOO);
-    free(marks);
     return true;
 }
 
 bool sync_members(struct net *net, const struct node_id *from, struct bytes body)
 {
-    struct reader reader;
     for (size_t i = 0; i < net->links.count; i++)
         if (node_id_equal(&net->links.items[i]->node, from))
             net->links.items[i]->topics &= ~(1u << SYNC_MEMBERS);
-    reader_init(&reader, body);
+    struct reader reader = reader_of(body);
     while (reader.rest.size && !reader.failed) {
         size_t size = reader_u16(&reader);
         uint16_t age_ms = reader_u16(&reader);
@@ -267,11 +264,10 @@ bool sync_members(struct net *net, const struct node_id *from, struct bytes body
 
 void sync_ask_authority(struct net *net, const struct node_id *node)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     buffer_add_u64(
         &body, net->self->authority.has_fork ? 1 : authority_log_get_head(&net->self->authority).number + 1);
     links_send(net, node, MESSAGE_AUTHORITY, buffer_view(&body));
-    buffer_deinit(&body);
 }
 
 void sync_repair(struct net *net, const struct node_id *node, enum gossip_what what)
@@ -303,8 +299,7 @@ void sync_met_first(struct net *net, const struct node_id *node)
 
 bool sync_authority_asked(struct net *net, const struct node_id *from, struct bytes body)
 {
-    struct reader reader;
-    reader_init(&reader, body);
+    struct reader reader = reader_of(body);
     uint64_t number = reader_u64(&reader);
     if (reader.failed)
         return false;
@@ -318,10 +313,9 @@ bool sync_authority_asked(struct net *net, const struct node_id *from, struct by
 
 bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes body)
 {
-    struct reader reader;
-    struct buffer answer = {0};
-    struct record_queue lacks = {0};
-    reader_init(&reader, body);
+    CLEANUP(buffer_deinit) struct buffer answer = {0};
+    CLEANUP(record_queue_deinit) struct record_queue lacks = {0};
+    struct reader reader = reader_of(body);
     uint8_t topic = reader_u8(&reader);
     if (reader.failed || (topic != SYNC_TABLE && topic != SYNC_DIRECTORY && topic != SYNC_EVENTS))
         return false;
@@ -334,19 +328,16 @@ bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes bo
         send_repair(net, from, MESSAGE_RECONCILE, &answer);
     if (outcome != RECONCILE_MALFORMED)
         send_records(net, from, lacks.ids, lacks.count);
-    record_queue_deinit(&lacks);
-    buffer_deinit(&answer);
     return outcome != RECONCILE_MALFORMED;
 }
 
 void sync_announced(struct net *net, const struct node_id *from, const struct hash *id)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     if (find_record(net, id).size)
         return;
     message_ids_encode(id, 1, &body);
     links_send(net, from, MESSAGE_WANT, buffer_view(&body));
-    buffer_deinit(&body);
 }
 
 bool sync_wanted(struct net *net, const struct node_id *from, struct bytes body)

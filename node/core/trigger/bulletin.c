@@ -76,10 +76,7 @@ static void read_disk(struct schedule *schedule, struct job *job)
 
 static struct health_reading *find_reading(const struct health *health, uint64_t query)
 {
-    for (size_t i = 0; i < health->reading_count; i++)
-        if (health->readings[i].query == query)
-            return &health->readings[i];
-    return NULL;
+    return FIND_BY(health->readings, health->reading_count, query, &query);
 }
 
 bool bulletin_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
@@ -120,13 +117,12 @@ static void send_to(struct schedule *schedule, const struct node_id *to, enum me
                     const struct message_healths *list)
 {
     for (size_t at = 0; at < list->count;) {
-        struct buffer body = {0};
+        CLEANUP(buffer_deinit) struct buffer body = {0};
         at += message_healths_encode(list->items + at, list->count - at, &body);
         if (is_self(schedule, to))
             (void)bulletin_received(schedule, to, type, buffer_view(&body));
         else
             (void)links_send(schedule->net, to, type, buffer_view(&body));
-        buffer_deinit(&body);
     }
 }
 
@@ -262,7 +258,7 @@ static void answer(struct schedule *schedule, const struct node_id *to, struct m
 bool bulletin_received(struct schedule *schedule, const struct node_id *from, enum message_type type,
                        struct bytes body)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_healths list = {0};
     bool is_well_formed = message_healths_decode(body, &arena, &list) == 0;
     if (type == MESSAGE_HEALTH_WANT)
@@ -270,6 +266,5 @@ bool bulletin_received(struct schedule *schedule, const struct node_id *from, en
     else
         for (size_t i = 0; i < list.count; i++)
             health_hear(schedule->causes, from, &list.items[i]);
-    arena_deinit(&arena);
     return is_well_formed;
 }

@@ -133,10 +133,7 @@ void orders_take_up(struct schedule *schedule, const char *job)
 // Of a range of due times, each has the order as its cause.
 static bool is_taken_up(const struct job *job, const struct hash *id)
 {
-    for (size_t i = 0; i < job->known.count; i++)
-        if (hash_equal(&job->known.items[i].key.cause, id))
-            return true;
-    return false;
+    return FIND_BY(job->known.items, job->known.count, key.cause, id) != NULL;
 }
 
 static void close_order(struct schedule *schedule, struct job *job, const struct hash *id)

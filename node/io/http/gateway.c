@@ -240,7 +240,7 @@ static void finish(struct gateway_exchange *exchange, struct control_reply *last
 
 static void take_reply(struct gateway_exchange *exchange, struct bytes message)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct control_reply reply = {.kind = CONTROL_REPLY_END};
     if (control_reply_decode(message, &arena, &reply))
         give_up(exchange);
@@ -250,7 +250,6 @@ static void take_reply(struct gateway_exchange *exchange, struct bytes message)
     }
     if (reply.last)
         finish(exchange, &reply);
-    arena_deinit(&arena);
 }
 
 static void take_replies(struct gateway_exchange *exchange)

@@ -271,7 +271,7 @@ void http_end(struct http_client *client)
 void http_refuse(struct http_client *client, unsigned status, const char *format, ...)
 {
     char text[512];
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     FORMAT_TEXT(text, format);
     buffer_add_text(&body, "{\"replies\":[],\"end\":{\"exit_status\":1,\"text\":");
     buffer_add_quoted(&body, text);
@@ -282,7 +282,6 @@ void http_refuse(struct http_client *client, unsigned status, const char *format
                             ? (client->parser.method == HTTP_GET ? "Allow: POST\r\n" : "Allow: GET\r\n")
                             : NULL;
     http_respond(client, &(struct http_head){status, "application/json", lines}, buffer_view(&body));
-    buffer_deinit(&body);
 }
 
 // ---- reading ----

@@ -43,7 +43,7 @@ static json_t *response_schema(uint32_t kinds)
 static json_t *success(const struct route *route)
 {
     const struct format *format = route->format;
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     buffer_add_text(&text, format == &format_events ? "Server-sent events, named after their schemas: end"
                                                     : "Success");
     for (unsigned kind = CONTROL_REPLY_END; format == &format_events && kind <= CONTROL_REPLY_KIND_MAX;
@@ -55,7 +55,6 @@ static json_t *success(const struct route *route)
     if (format == &format_prometheus)
         json_object_set_new(content, FORMAT_OPENMETRICS, json_object());
     json_t *response = json_pack("{s:s%, s:o}", "description", text.data, text.size, "content", content);
-    buffer_deinit(&text);
     return response;
 }
 

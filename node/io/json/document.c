@@ -4,7 +4,7 @@
 
 json_t *document_bytes(struct bytes text)
 {
-    struct buffer valid = {0};
+    CLEANUP(buffer_deinit) struct buffer valid = {0};
     while (text.size) {
         size_t size = text.data[0] ? name_character_size(text) : 1;
         if (size)
@@ -14,9 +14,7 @@ json_t *document_bytes(struct bytes text)
         size = MAX_OF(size, (size_t)1);
         text = bytes_of(text.data + size, text.size - size);
     }
-    json_t *value = json_stringn(valid.size ? (const char *)valid.data : "", valid.size);
-    buffer_deinit(&valid);
-    return value;
+    return json_stringn(valid.size ? (const char *)valid.data : "", valid.size);
 }
 
 json_t *document_text(const char *text)

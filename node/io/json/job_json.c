@@ -107,7 +107,7 @@ static void describe_state(struct object out, const struct control_job *job)
 void job_json_describe(struct object out, const void *item)
 {
     const struct control_job *job = item;
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct envelope envelope;
     struct definition definition = {0};
     bool is_defined = job->definition.size && envelope_parse(job->definition, &envelope) == 0 &&
@@ -120,5 +120,4 @@ void job_json_describe(struct object out, const void *item)
         describe_definition(out, &definition);
         describe_state(out, job);
     }
-    arena_deinit(&arena);
 }

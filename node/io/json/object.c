@@ -37,9 +37,8 @@ json_t *object_build(object_description *describe, const void *item, const char 
 json_t *object_schema(object_description *describe, size_t size)
 {
     const struct object out = {json_object(), NULL, true};
-    void *zeroed = base_alloc(1, size);
+    AUTO_FREE void *zeroed = base_alloc(1, size);
     describe(out, zeroed);
-    free(zeroed);
     return json_pack("{s:s, s:o}", "type", "object", "properties", out.json);
 }
 
@@ -103,12 +102,10 @@ static json_t *base64_value(const void *item)
 {
     const struct bytes *data = item;
     size_t size = sodium_base64_ENCODED_LEN(data->size, sodium_base64_VARIANT_ORIGINAL);
-    char *text = base_alloc(size, 1);
+    AUTO_FREE char *text = base_alloc(size, 1);
     if (data->size)
         sodium_bin2base64(text, size, data->data, data->size, sodium_base64_VARIANT_ORIGINAL);
-    json_t *value = json_string(text);
-    free(text);
-    return value;
+    return json_string(text);
 }
 
 void object_base64(struct object out, const char *key, struct bytes data)
@@ -124,10 +121,9 @@ static json_t *english_value(const void *item)
 
 static json_t *clauses_value(const char *packed)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     reason_add_json(packed, &text);
     json_t *clauses = json_loadb((const char *)text.data, text.size, 0, NULL);
-    buffer_deinit(&text);
     return clauses ? clauses : json_array();
 }
 

@@ -19,7 +19,7 @@ static void text(struct wire *wire, char *member, size_t room)
 
 static void frame(struct wire *wire, struct frame *member)
 {
-    struct buffer encoded = {0};
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
     if (wire->out)
         frame_encode(member, &encoded);
     uint16_t size = (uint16_t)encoded.size;
@@ -28,7 +28,6 @@ static void frame(struct wire *wire, struct frame *member)
         wire_bytes(wire, encoded.data, encoded.size);
     else
         wire_check(wire, frame_decode(reader_bytes(&wire->reader, size), member) == 0);
-    buffer_deinit(&encoded);
     // What its processes have taken so far is in no STARTED.
     WIRE_NUMBER(wire, member->user_ms, 8);
     WIRE_NUMBER(wire, member->system_ms, 8);
@@ -211,8 +210,7 @@ static bool read_part(uint8_t kind, struct bytes members, const struct bequest *
 
 bool bequest_decode(struct bytes input, const struct bequest *bequest)
 {
-    struct reader reader;
-    reader_init(&reader, input);
+    struct reader reader = reader_of(input);
     uint32_t form = reader_u32(&reader);
     bool is_good = form >= BEQUEST_FORM_OLDEST && form <= BEQUEST_FORM_NEWEST;
     while (is_good && reader.rest.size) {

@@ -504,7 +504,7 @@ static void run(struct runner *runner)
 int runner_main(const struct runner_options *options)
 {
     memory_prepare();
-    struct runner *runner = base_alloc(1, sizeof *runner);
+    AUTO_FREE struct runner *runner = base_alloc(1, sizeof *runner);
     spawn_prepare();
     notice_prepare();
     int status = sodium_init() < 0 ? fail("libsodium", "cannot be initialised") : 0;
@@ -516,6 +516,5 @@ int runner_main(const struct runner_options *options)
         status = runner->exit_status;
     }
     close_all(runner);
-    free(runner);
     return status;
 }

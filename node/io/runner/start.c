@@ -39,7 +39,7 @@ static void hand_over(struct runner *runner, const struct check *check, const st
     bool is_channel = strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
     if (is_channel)
         tell_places(runner, &environment);
-    const char **argv = base_alloc(definition->argument_count + 4, sizeof *argv);
+    AUTO_FREE const char **argv = base_alloc(definition->argument_count + 4, sizeof *argv);
     for (size_t i = 0; i < definition->argument_count; i++)
         argv[i] = definition->argv[i];
     if (definition->shell) {
@@ -58,7 +58,6 @@ static void hand_over(struct runner *runner, const struct check *check, const st
         request.subject = flaw_subject_of(definition, check->self->name);
     cage_init(&run->cage, &runner->processes.house, definition, check->user.user, &request.limits);
     run->starting = starters_add(runner->starters, &run->id, &request, pipes);
-    free(argv);
     environment_deinit(&environment);
 }
 

@@ -53,11 +53,10 @@ void succession_deinit_message(struct succession_message *message)
 
 void succession_send(int socket, const char *const *words, size_t count)
 {
-    struct buffer packet = {0};
+    CLEANUP(buffer_deinit) struct buffer packet = {0};
     for (size_t i = 0; i < count; i++)
         buffer_add(&packet, words[i], strlen(words[i]) + 1);
     (void)!send(socket, packet.data, packet.size, MSG_NOSIGNAL | MSG_DONTWAIT);
-    buffer_deinit(&packet);
 }
 
 size_t succession_find_line(const struct succession_message *message, size_t head_count)
@@ -107,11 +106,10 @@ static void offer(struct succession *succession)
                         store = number_of(succession->store_version);
     const char *const head[] = {oldest.text, newest.text, store.text, succession->build, ""};
     struct succession_message line = load_command_line();
-    const char **words = base_alloc(COUNT_OF(head) + line.count, sizeof *words);
+    AUTO_FREE const char **words = base_alloc(COUNT_OF(head) + line.count, sizeof *words);
     memcpy(words, head, sizeof head);
     memcpy(words + COUNT_OF(head), line.words, line.count * sizeof *words);
     succession_send(succession->asker, words, COUNT_OF(head) + line.count);
-    free(words);
     succession_deinit_message(&line);
 }
 
@@ -168,11 +166,9 @@ bool succession_read(struct succession *succession, bool is_exiting)
 // A descriptor that stays open in an exec; -1: errno says why not.
 static int write_bequest(const struct bequest *bequest)
 {
-    struct buffer encoded = {0};
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
     bequest_encode(bequest, &encoded);
-    int file = file_open_holding(buffer_view(&encoded), true);
-    buffer_deinit(&encoded);
-    return file;
+    return file_open_holding(buffer_view(&encoded), true);
 }
 
 // Returns errno, if at all. Signals that come meanwhile stay blocked, and wait for the next runner.
@@ -249,13 +245,12 @@ bool succession_is_heir(void)
 
 bool succession_inherit(struct succession *succession)
 {
-    struct buffer encoded = {0};
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
     const char *number = getenv(VARIABLE);
     int file = number ? atoi(number) : -1;
     unsetenv(VARIABLE);
     bool is_read = file > STDERR_FILENO && file_read(file, SIZE_MAX - 1, &encoded) == 0 &&
                    bequest_decode(buffer_view(&encoded), &succession->state);
-    buffer_deinit(&encoded);
     if (!is_read) {
         notice_say(EFFECT_ERROR, "what the runner before left in $%s cannot be read", VARIABLE);
         return false;

@@ -73,10 +73,7 @@ void watches_ended(struct watches *watches, pid_t pid, uint64_t now_ms)
 
 const struct watches_news *watches_find(const struct watches *watches, const struct hash *token)
 {
-    for (size_t i = 0; i < watches->news_count; i++)
-        if (hash_equal(&watches->news[i].token, token))
-            return &watches->news[i];
-    return NULL;
+    return FIND_BY(watches->news, watches->news_count, token, token);
 }
 
 void watches_settle(struct watches *watches, const struct hash *token)
@@ -153,7 +150,7 @@ static void retire(const struct watches *watches, struct watches_item *item)
 
 void watches_offer(struct watches *watches, const struct hash *definition)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition decoded;
     if (!definition_cache_decode(&watches->evidence->definitions, definition, &arena, &decoded))
         return;
@@ -164,7 +161,6 @@ void watches_offer(struct watches *watches, const struct hash *definition)
         else if (item && item->trouble[0])
             tell_trouble(watches, item); // who offers it may be new
     }
-    arena_deinit(&arena);
 }
 
 void watches_enable(struct watches *watches, struct watches_item *item, const struct definition *definition,
@@ -262,7 +258,7 @@ static void tell(struct watches *watches, struct watches_news *news, uint64_t no
 // What a person has to do about it; errno is the kernel's word.
 static void take_state(struct watches *watches, struct watches_item *item, int problem)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition definition;
     if (!definition_cache_decode(&watches->evidence->definitions, &item->definition, &arena, &definition))
         return;
@@ -277,7 +273,6 @@ static void take_state(struct watches *watches, struct watches_item *item, int p
         reason = reason_make(REASON_WATCH_ERROR, trigger->path,
                              problem == ENOTDIR ? "not a directory" : strerror(problem));
     set_trouble(watches, item, reason.packed);
-    arena_deinit(&arena);
 }
 
 static void take_report(struct watches *watches, const struct watches_item *item,

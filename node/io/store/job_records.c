@@ -14,7 +14,7 @@ int job_records_names(struct reading *reading, const struct effect_query *query,
     static const char next[] = "SELECT MIN(job) FROM (SELECT MIN(job) AS job FROM item WHERE job > ?1 UNION "
                                "ALL SELECT MIN(job) FROM cursor WHERE job > ?1)";
     char last[NAME_JOB_ROOM] = {0};
-    struct buffer names = {0};
+    CLEANUP(buffer_deinit) struct buffer names = {0};
     uint32_t count = 0;
     int outcome = 0;
     memcpy(last, query->job, MIN_OF(strlen(query->job), sizeof last - 1));
@@ -35,7 +35,6 @@ int job_records_names(struct reading *reading, const struct effect_query *query,
     }
     if (!outcome)
         emit_list(reading, buffer_view(&names));
-    buffer_deinit(&names);
     return outcome;
 }
 
@@ -192,7 +191,7 @@ static void add_ids(const struct records *records, unsigned first_window, unsign
 
 int job_records_ids(struct reading *reading, const struct effect_query *query)
 {
-    struct buffer ids = {0};
+    CLEANUP(buffer_deinit) struct buffer ids = {0};
     struct records records = {0};
     int64_t from_ms = 0;
     int outcome = find_start(reading->database, query, &from_ms);
@@ -201,14 +200,13 @@ int job_records_ids(struct reading *reading, const struct effect_query *query)
     add_ids(&records, 0, query->windows, &ids);
     if (!outcome)
         emit_list(reading, buffer_view(&ids));
-    buffer_deinit(&ids);
     free(records.items);
     return outcome;
 }
 
 static int work_out(struct database *database, const struct effect_query *query, struct digests_item *item)
 {
-    struct buffer ids = {0};
+    CLEANUP(buffer_deinit) struct buffer ids = {0};
     struct records records = {0};
     int outcome = find_records(database, query, item->windows.from_ms, &records);
     for (unsigned window = 0; window < MESSAGE_WINDOW_COUNT; window++) {
@@ -218,7 +216,6 @@ static int work_out(struct database *database, const struct effect_query *query,
             message_digest(buffer_view(&ids), item->windows.digests[window]);
     }
     item->oldest_ms = records.oldest_ms;
-    buffer_deinit(&ids);
     free(records.items);
     return outcome;
 }
@@ -262,7 +259,7 @@ int job_records_find(struct reading *reading, const struct effect_query *query)
 
 int job_records_missing(struct reading *reading, const struct effect_query *query)
 {
-    struct buffer missing = {0};
+    CLEANUP(buffer_deinit) struct buffer missing = {0};
     int outcome = 0;
     for (size_t at = 0; at + HASH_SIZE <= query->ids.size && !outcome; at += HASH_SIZE) {
         struct bytes id = bytes_of(query->ids.data + at, HASH_SIZE);
@@ -275,6 +272,5 @@ int job_records_missing(struct reading *reading, const struct effect_query *quer
     }
     if (!outcome)
         emit_list(reading, buffer_view(&missing));
-    buffer_deinit(&missing);
     return outcome;
 }

@@ -43,7 +43,7 @@ static int fetch(struct reading *reading, int64_t ledger, struct packet **ret_pa
     if (!database_next(reading->database, statement, &outcome))
         return outcome;
     struct hash record = {0};
-    struct buffer envelope = {0};
+    CLEANUP(buffer_deinit) struct buffer envelope = {0};
     size_t size = (size_t)sqlite3_column_int64(statement, 1);
     struct bytes stored = database_column_bytes(statement, 2);
     bool ok = database_column_id(statement, 0, record.b, sizeof record.b);
@@ -53,7 +53,6 @@ static int fetch(struct reading *reading, int64_t ledger, struct packet **ret_pa
         buffer_add(&envelope, stored.data, stored.size);
     sqlite3_reset(statement);
     *ret_packet = ok ? packet_new(&envelope, &record) : NULL;
-    buffer_deinit(&envelope);
     return *ret_packet ? 0 : STORE_CORRUPT;
 }
 

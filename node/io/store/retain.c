@@ -208,7 +208,7 @@ static int drop_oldest_items(struct database *database, size_t *ret_count)
 {
     static const char sql[] =
         "SELECT" SERIES_COLUMNS "FROM item i WHERE " ENDED " ORDER BY ledger, position LIMIT ?1";
-    struct series *listed = base_alloc(BATCH_COUNT, sizeof *listed);
+    AUTO_FREE struct series *listed = base_alloc(BATCH_COUNT, sizeof *listed);
     size_t count = 0;
     int outcome = 0;
     sqlite3_stmt *statement = database_prepare(database, sql, SQL_VALUES(SQL_NUMBER(BATCH_COUNT)));
@@ -217,7 +217,6 @@ static int drop_oldest_items(struct database *database, size_t *ret_count)
     sqlite3_reset(statement);
     for (size_t i = 0; i < count && !outcome; i++)
         outcome = drop_items(database, SERIES_ITEMS, SQL_VALUES(SERIES_VALUES(&listed[i])));
-    free(listed);
     if (!outcome)
         *ret_count = count;
     return outcome;

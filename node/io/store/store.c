@@ -136,16 +136,15 @@ int store_find_meta(struct store *store, const char *key, struct buffer *out)
 
 static int read_generation(struct store *store, uint64_t *ret_generation)
 {
-    struct buffer value = {0};
+    CLEANUP(buffer_deinit) struct buffer value = {0};
     struct reader reader;
     int outcome = store_find_meta(store, MEMBER_GENERATION_META, &value);
     uint64_t generation = 0;
     if (!outcome) {
-        reader_init(&reader, buffer_view(&value));
+        reader = reader_of(buffer_view(&value));
         generation = reader_u64(&reader);
         outcome = reader_is_done(&reader) ? 0 : STORE_CORRUPT;
     }
-    buffer_deinit(&value);
     if (!outcome || outcome == STORE_NOT_FOUND)
         *ret_generation = MAX_OF(generation, generation_read(store->directory));
     return outcome == STORE_NOT_FOUND ? 0 : outcome;
@@ -154,7 +153,7 @@ static int read_generation(struct store *store, uint64_t *ret_generation)
 // Each of the two is enough: the file can be written on a full disk, the database on every other.
 int store_next_generation(struct store *store, uint32_t chance, uint64_t *ret_generation)
 {
-    struct buffer value = {0};
+    CLEANUP(buffer_deinit) struct buffer value = {0};
     uint64_t generation;
     int outcome = read_generation(store, &generation);
     if (outcome)
@@ -167,7 +166,6 @@ int store_next_generation(struct store *store, uint32_t chance, uint64_t *ret_ge
     outcome = store_write_now(store, &write, 1);
     if (outcome == STORE_FULL && is_in_file)
         outcome = 0;
-    buffer_deinit(&value);
     if (!outcome)
         *ret_generation = generation;
     return outcome;
@@ -186,7 +184,7 @@ static bool deliver_row(void *context, const struct event_row *row, struct packe
 
 static void tell_space(struct store *store, const struct reading_sink *sink)
 {
-    struct buffer list = {0};
+    CLEANUP(buffer_deinit) struct buffer list = {0};
     struct statvfs disk;
     int64_t pages = 0;
     if (database_number(&store->database, "PRAGMA page_count", NULL, &pages) ||
@@ -197,7 +195,6 @@ static void tell_space(struct store *store, const struct reading_sink *sink)
     buffer_add_u64(&list, (uint64_t)disk.f_bavail * disk.f_frsize);
     (void)sink->take(sink->context,
                      &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = buffer_view(&list)}, NULL);
-    buffer_deinit(&list);
 }
 
 // NULL: what a node must know at its start, which is query 0.

@@ -139,7 +139,7 @@ static int add_whole(struct database *database, const struct packet *packet, int
 {
     struct bytes envelope = packet->envelope.whole;
     size_t room = ZSTD_compressBound(envelope.size);
-    uint8_t *packed = NULL;
+    AUTO_FREE uint8_t *packed = NULL;
     size_t packed_size = 0;
     if (packet->envelope.kind == ENVELOPE_SEGMENT) {
         packed = base_alloc(room, 1);
@@ -151,7 +151,6 @@ static int add_whole(struct database *database, const struct packet *packet, int
         SQL_VALUES(SQL_HASH(packet->record), SQL_NUMBER(packet->envelope.kind),
                    SQL_NUMBER(is_packed ? envelope.size : 0),
                    SQL_BYTES(is_packed ? bytes_of(packed, packed_size) : envelope)));
-    free(packed);
     if (!outcome)
         *ret_ledger =
             sqlite3_changes(database->connection) ? sqlite3_last_insert_rowid(database->connection) : 0;
@@ -218,11 +217,10 @@ static uint64_t authority_number_of(struct bytes whole)
 {
     struct envelope envelope;
     struct authority_entry entry = {0};
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     if (envelope_parse(whole, &envelope))
         return 0;
     int outcome = authority_entry_decode(envelope.body, &arena, &entry);
-    arena_deinit(&arena);
     return outcome ? 0 : entry.number;
 }
 
@@ -296,7 +294,7 @@ static int undo(struct database *database, const struct effect_write *write)
 // For SQL, of the columns envelope and size; NULL where it cannot be read.
 static void signer_of(sqlite3_context *context, int count, sqlite3_value **values)
 {
-    struct buffer unpacked = {0};
+    CLEANUP(buffer_deinit) struct buffer unpacked = {0};
     struct envelope envelope;
     const void *data = sqlite3_value_blob(values[0]);
     struct bytes record = bytes_of(data, (size_t)sqlite3_value_bytes(values[0]));
@@ -306,7 +304,6 @@ static void signer_of(sqlite3_context *context, int count, sqlite3_value **value
         record = buffer_view(&unpacked);
     if (envelope_parse(record, &envelope) == 0)
         sqlite3_result_blob(context, &envelope.signer, sizeof envelope.signer, SQLITE_TRANSIENT);
-    buffer_deinit(&unpacked);
 }
 
 #define SIGNED_BY " (SELECT row FROM ledger WHERE signer_of(envelope, size) = ?1) "

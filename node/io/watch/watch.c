@@ -153,19 +153,18 @@ static void lay_out(struct wire *wire, struct watch *watch)
 
 static void retire(struct watch *watch)
 {
-    struct buffer out = {0};
+    CLEANUP(buffer_deinit) struct buffer out = {0};
     struct wire wire = wire_writing(&out);
     buffer_add(&out, &(struct watch_report){.problem = -1}, sizeof(struct watch_report));
     lay_out(&wire, watch);
     fwrite(out.data, 1, out.size, stdout);
     fflush(stdout);
-    buffer_deinit(&out);
 }
 
 // False: there was none before it, or that one died.
 static bool inherit(struct watch *watch)
 {
-    struct buffer input = {0};
+    CLEANUP(buffer_deinit) struct buffer input = {0};
     struct watch_report report;
     (void)fcntl(STDIN_FILENO, F_SETFL, 0); // the runner never waited for it
     (void)file_read(STDIN_FILENO, SIZE_MAX - 1, &input);
@@ -174,7 +173,6 @@ static bool inherit(struct watch *watch)
         reader_copy(&wire.reader, &report, sizeof report);
     while (!wire.reader.failed && report.problem >= 0 && write(STDOUT_FILENO, &report, sizeof report) > 0);
     lay_out(&wire, watch);
-    buffer_deinit(&input);
     if (wire.reader.failed) {
         snapshot_deinit(&watch->seen);
         batch_deinit(&watch->pending);

@@ -38,8 +38,6 @@ enum {
 #define CHECK_HOUR_MS (3600 * 1000LL)
 #define CHECK_DAY_MS  (24 * CHECK_HOUR_MS)
 
-struct watches;
-
 // What the rules look at. Borrowed.
 struct check_world {
     struct evidence *evidence;

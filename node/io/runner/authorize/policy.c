@@ -114,7 +114,7 @@ static void read_text(struct policy *policy, char *text)
 
 static void read_file(struct policy *policy, int fd)
 {
-    char *text = base_alloc(POLICY_SIZE_MAX + 2, 1);
+    AUTO_FREE char *text = base_alloc(POLICY_SIZE_MAX + 2, 1);
     ssize_t size = read(fd, text, POLICY_SIZE_MAX + 1);
     if (size < 0)
         policy->problem = reason_make(REASON_POLICY_UNREADABLE, policy->path, strerror(errno));
@@ -122,7 +122,6 @@ static void read_file(struct policy *policy, int fd)
         policy->problem = reason_make(REASON_POLICY_NOT_TEXT, policy->path);
     else
         read_text(policy, text);
-    free(text);
 }
 
 static bool has_changed(const struct policy *policy, const struct stat *status)
@@ -174,7 +173,7 @@ static char *join_command(const struct definition *definition)
 static bool allows(const struct policy *policy, const struct definition *definition,
                    struct reason *ret_reason)
 {
-    char *command = join_command(definition);
+    AUTO_FREE char *command = join_command(definition);
     const char *const values[] = {
         [SUBJECT_USER] = definition->user,
         [SUBJECT_NAMESPACE] = definition->namespace_name,
@@ -186,7 +185,6 @@ static bool allows(const struct policy *policy, const struct definition *definit
     for (size_t i = 0; i < policy->line_count && !line; i++)
         if (fnmatch(policy->lines[i].pattern, values[policy->lines[i].subject], FNM_NOESCAPE) == 0)
             line = &policy->lines[i];
-    free(command);
     if (line && !line->allows)
         *ret_reason = reason_make(REASON_POLICY_DENIED, line->number, policy->path);
     return !line || line->allows;

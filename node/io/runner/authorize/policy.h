@@ -22,8 +22,6 @@ enum {
     POLICY_LINE_COUNT_MAX = 1024,
 };
 
-struct policy_line;
-
 struct policy {
     const char *path; // borrowed; NULL: no policy
     bool may_be_missing;

@@ -84,17 +84,14 @@ static char *leaving_path(const char *path)
 
 int agent_dir_ask_to_leave(const char *path)
 {
-    char *text = leaving_path(path);
-    int r = make_mark(AT_FDCWD, text);
-    free(text);
-    return r;
+    AUTO_FREE char *text = leaving_path(path);
+    return make_mark(AT_FDCWD, text);
 }
 
 void agent_dir_take_back_leave(const char *path)
 {
-    char *text = leaving_path(path);
+    AUTO_FREE char *text = leaving_path(path);
     unlink(text);
-    free(text);
 }
 
 bool agent_dir_is_asked_to_leave(const struct agent_dir *dir)

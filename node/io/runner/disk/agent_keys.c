@@ -55,7 +55,7 @@ int agent_keys_save(int net_directory, uid_t user, gid_t group, const struct age
 int agent_keys_load(int net_directory, struct agent_keys *ret_keys)
 {
     struct checked_file file = {.directory = net_directory, .name = "keys", .tag = TAG};
-    struct buffer payload = {0};
+    CLEANUP(buffer_deinit) struct buffer payload = {0};
     int r = checked_file_read(&file, &payload);
     if (r == 0 && payload.size != sizeof *ret_keys)
         r = -EBADMSG;
@@ -63,6 +63,5 @@ int agent_keys_load(int net_directory, struct agent_keys *ret_keys)
         memcpy(ret_keys, payload.data, sizeof *ret_keys);
     if (payload.size)
         sodium_memzero(payload.data, payload.size);
-    buffer_deinit(&payload);
     return r;
 }

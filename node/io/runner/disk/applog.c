@@ -70,9 +70,8 @@ static int read_whole(int fd, struct buffer *out)
 // The entry at `offset`, when there is a whole one whose check holds.
 static bool entry_at(struct bytes file, size_t offset, struct bytes *ret_payload)
 {
-    struct reader reader;
     uint8_t check[CHECK_SIZE], expected[CHECK_SIZE];
-    reader_init(&reader, bytes_of(file.data + offset, file.size - offset));
+    struct reader reader = reader_of(bytes_of(file.data + offset, file.size - offset));
     size_t size = reader_u32(&reader);
     reader_copy(&reader, check, sizeof check);
     if (size == 0 || size > APPLOG_ENTRY_SIZE_MAX || reader.failed || size > reader.rest.size)
@@ -124,7 +123,7 @@ static int start_file(struct applog *log)
 
 static int load(struct applog *log, applog_entry *entry, void *context)
 {
-    struct buffer file = {0};
+    CLEANUP(buffer_deinit) struct buffer file = {0};
     int r = read_whole(log->fd, &file);
     if (r == 0 && file.size >= MAGIC_SIZE && memcmp(file.data, MAGIC, MAGIC_SIZE) != 0)
         r = -EBADMSG;
@@ -139,7 +138,6 @@ static int load(struct applog *log, applog_entry *entry, void *context)
         else if (log->torn_bytes)
             r = -errno;
     }
-    buffer_deinit(&file);
     return r;
 }
 

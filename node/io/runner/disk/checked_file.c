@@ -25,19 +25,18 @@ static void encode(const struct checked_file *file, struct bytes payload, struct
 
 int checked_file_write(const struct checked_file *file, struct bytes payload)
 {
-    struct buffer content = {0};
+    CLEANUP(buffer_deinit) struct buffer content = {0};
     assert(payload.size <= CHECKED_FILE_SIZE_MAX);
     encode(file, payload, &content);
     struct file_update update = {.directory = file->directory, .path = file->name, .is_sole_writer = true};
     int r = file_update_write(&update, buffer_view(&content), 0600, file->user, file->group);
     sodium_memzero(content.data, content.size); // it may have been a key
-    buffer_deinit(&content);
     return r;
 }
 
 static int check_content(const struct checked_file *file, struct bytes content, struct buffer *ret_payload)
 {
-    struct buffer expected = {0};
+    CLEANUP(buffer_deinit) struct buffer expected = {0};
     if (content.size < CHECKED_FILE_TAG_SIZE + CHECK_SIZE)
         return -EBADMSG;
     struct bytes payload =
@@ -47,7 +46,6 @@ static int check_content(const struct checked_file *file, struct bytes content, 
     if (is_whole)
         buffer_add(ret_payload, payload.data, payload.size);
     sodium_memzero(expected.data, expected.size);
-    buffer_deinit(&expected);
     return is_whole ? 0 : -EBADMSG;
 }
 

@@ -19,7 +19,7 @@ enum { FILE_SIZE_MAX = 1024 * 1024 };
 static long long read_number(pid_t pid, const char *file, const char *key)
 {
     char path[64], *end = NULL;
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     snprintf(path, sizeof path, "/proc/%ld/%s", (long)pid, file);
     (void)file_load(path, FILE_SIZE_MAX, &text);
     buffer_add_u8(&text, 0);
@@ -27,7 +27,6 @@ static long long read_number(pid_t pid, const char *file, const char *key)
     long long number = at ? strtoll(at + strlen(key), &end, 10) : -1;
     if (at && end == at + strlen(key))
         number = -1;
-    buffer_deinit(&text);
     return number;
 }
 

@@ -43,12 +43,10 @@ static struct cgroup below(const char *path, const char *name)
 // The caller's to free; "" when it cannot be read.
 static char *load(const char *path, const char *file)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     (void)file_load(below(path, file).path, FILE_SIZE_MAX, &text);
     buffer_add_u8(&text, 0);
-    char *copy = base_copy_text((const char *)text.data);
-    buffer_deinit(&text);
-    return copy;
+    return base_copy_text((const char *)text.data);
 }
 
 static bool has_word(const char *path, const char *file, const char *wanted)
@@ -79,12 +77,11 @@ bool cgroup_write(const struct cgroup *cgroup, const char *file, const char *tex
 
 uint64_t cgroup_read(const struct cgroup *cgroup, const char *file, const char *key)
 {
-    char *text = load(cgroup->path, file);
+    AUTO_FREE char *text = load(cgroup->path, file);
     uint64_t sum = 0;
     for (const char *at = text; *at; at++)
         if ((at == text || at[-1] == ' ' || at[-1] == '\n') && text_starts_with(at, key))
             sum += strtoull(at + strlen(key), NULL, 10);
-    free(text);
     return sum;
 }
 

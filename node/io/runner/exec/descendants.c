@@ -46,12 +46,9 @@ static bool find_in(struct bytes environment, struct run_id *ret_run)
 static bool find_run(pid_t pid, struct run_id *ret_run)
 {
     char path[64];
-    struct buffer environment = {0};
+    CLEANUP(buffer_deinit) struct buffer environment = {0};
     snprintf(path, sizeof path, "/proc/%ld/environ", (long)pid);
-    bool found =
-        read_file(path, &environment) && environment.size && find_in(buffer_view(&environment), ret_run);
-    buffer_deinit(&environment);
-    return found;
+    return read_file(path, &environment) && environment.size && find_in(buffer_view(&environment), ret_run);
 }
 
 struct pids {
@@ -106,10 +103,9 @@ static struct pids list_children(void)
 {
     char path[64];
     struct pids pids = {0};
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     snprintf(path, sizeof path, "/proc/self/task/%ld/children", (long)getpid());
     if (!read_file(path, &text)) {
-        buffer_deinit(&text);
         return list_processes(getpid()); // a kernel without this file
     }
     buffer_add_u8(&text, 0);
@@ -122,7 +118,6 @@ static struct pids list_children(void)
         add_pid(&pids, pid);
         rest = end;
     }
-    buffer_deinit(&text);
     return pids;
 }
 
@@ -163,10 +158,7 @@ size_t descendants_kill_everywhere(const struct descendants_judge *judge)
 
 static bool is_listed(const struct descendants_list *list, pid_t pid)
 {
-    for (size_t i = 0; i < list->count; i++)
-        if (list->items[i].pid == pid)
-            return true;
-    return false;
+    return FIND_BY(list->items, list->count, pid, &pid) != NULL;
 }
 
 static bool is_adopted_from(const struct descendants_family *family, pid_t pid)
@@ -185,7 +177,7 @@ static void add_process(struct descendants_list *list, const struct facts *facts
 bool descendants_find_more(const struct descendants_family *family, struct descendants_list *list)
 {
     struct pids pids = list_processes(0);
-    struct facts *all = base_alloc(pids.count + 1, sizeof *all);
+    AUTO_FREE struct facts *all = base_alloc(pids.count + 1, sizeof *all);
     size_t count_before = list->count;
     pid_t self = getpid();
     for (size_t i = 0; i < pids.count; i++) {
@@ -198,7 +190,6 @@ bool descendants_find_more(const struct descendants_family *family, struct desce
         for (size_t i = 0; i < pids.count; i++)
             if (all[i].parent == list->items[next].pid)
                 add_process(list, &all[i]);
-    free(all);
     free(pids.items);
     return list->count > count_before;
 }

@@ -80,8 +80,7 @@ struct started {
 
 static bool read_started(struct bytes payload, struct started *ret)
 {
-    struct reader reader;
-    reader_init(&reader, payload);
+    struct reader reader = reader_of(payload);
     (void)reader_u8(&reader);
     ret->key = read_key(&reader);
     reader_copy(&reader, ret->leftover.boot, sizeof ret->leftover.boot);
@@ -145,7 +144,7 @@ static void load_mark(void *context, struct bytes payload)
 
 static void write_seen(struct applog *fresh, const struct seen *seen)
 {
-    struct buffer out = {0};
+    CLEANUP(buffer_deinit) struct buffer out = {0};
     for (size_t i = 0; i < seen->watermark_count; i++) {
         buffer_clear(&out);
         buffer_add_u8(&out, MARK_WATERMARK);
@@ -164,7 +163,6 @@ static void write_seen(struct applog *fresh, const struct seen *seen)
         buffer_add_u64(&out, (uint64_t)entry->at_ms);
         applog_append_late(fresh, buffer_view(&out));
     }
-    buffer_deinit(&out);
 }
 
 static void write_fresh(void *context, struct applog *fresh)
@@ -260,7 +258,7 @@ int journal_end(struct journal *journal, const struct frame *ended)
 
 void journal_acknowledge(struct journal *journal, const struct run_id *run)
 {
-    struct buffer out = {0};
+    CLEANUP(buffer_deinit) struct buffer out = {0};
     struct journal_open_run *open = find_open(journal, run);
     if (!open)
         return;
@@ -268,7 +266,6 @@ void journal_acknowledge(struct journal *journal, const struct run_id *run)
     buffer_add_u8(&out, MARK_ACKNOWLEDGED);
     buffer_add(&out, run->b, sizeof run->b);
     applog_append_late(&journal->log, buffer_view(&out));
-    buffer_deinit(&out);
 }
 
 int journal_sync(struct journal *journal, int64_t wall_ms)

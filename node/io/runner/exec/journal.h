@@ -17,8 +17,6 @@ enum {
     JOURNAL_FULL = 1, // start: no more orders can be remembered
 };
 
-struct journal_open_run;
-
 struct journal {
     struct applog log;
     struct seen seen;

@@ -134,7 +134,7 @@ static int compare_series(const void *a, const void *b)
 // The median due time of the trigger with the most entries; false when there are only orders.
 static bool find_crowd(const struct seen *seen, struct seen_watermark *ret_median)
 {
-    struct seen_watermark *dues = base_alloc(seen->count + 1, sizeof *dues);
+    AUTO_FREE struct seen_watermark *dues = base_alloc(seen->count + 1, sizeof *dues);
     size_t count = 0, best = 0, first = 0;
     for (size_t i = 0; i < seen->slot_count; i++)
         if (seen->slots[i].attempt && seen->slots[i].key.series)
@@ -148,7 +148,6 @@ static bool find_crowd(const struct seen *seen, struct seen_watermark *ret_media
             *ret_median = dues[first + (i - first) / 2];
         }
     }
-    free(dues);
     return count > 0;
 }
 
@@ -192,15 +191,13 @@ static int compare_times(const void *a, const void *b)
 // The oldest time that is among the newest SEEN_COUNT_KEPT.
 static int64_t kept_since(const struct seen *seen)
 {
-    int64_t *times = base_alloc(seen->count + 1, sizeof *times);
+    AUTO_FREE int64_t *times = base_alloc(seen->count + 1, sizeof *times);
     size_t count = 0;
     for (size_t i = 0; i < seen->slot_count; i++)
         if (seen->slots[i].attempt)
             times[count++] = seen->slots[i].at_ms;
     qsort(times, count, sizeof *times, compare_times);
-    int64_t since = times[count - SEEN_COUNT_KEPT];
-    free(times);
-    return since;
+    return times[count - SEEN_COUNT_KEPT];
 }
 
 void seen_forget_ahead(struct seen *seen, int64_t now_ms)

@@ -39,13 +39,12 @@ static bool local_is_utc(const char *local)
 
 static void add_local(const struct zone_files *files, struct buffer *out)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     const char *rule = zone_source_load_rule(files->local_rule, &text);
     if (*rule && !zone_link_is_utc(rule))
         (void)zone_add_rule_file(rule, out);
     else if (*rule || local_is_utc(files->local))
         buffer_add(out, zone_utc_file().data, zone_utc_file().size);
-    buffer_deinit(&text);
 }
 
 // The version is in the first line of a large file.

@@ -119,7 +119,7 @@ static int enqueue(struct link *link, struct buffer *frame, const int *descripto
 
 int link_send(struct link *link, const struct frame *frame, const int *descriptors, size_t descriptor_count)
 {
-    struct buffer out = {0};
+    CLEANUP(buffer_deinit) struct buffer out = {0};
     assert(descriptor_count <= LINK_DESCRIPTOR_COUNT_MAX);
     frame_encode(frame, &out);
     int outcome = LINK_FULL;
@@ -127,7 +127,6 @@ int link_send(struct link *link, const struct frame *frame, const int *descripto
         outcome = send_now(link->fd, buffer_view(&out), descriptors, descriptor_count);
     if (outcome == LINK_FULL)
         outcome = enqueue(link, &out, descriptors, descriptor_count);
-    buffer_deinit(&out);
     return outcome;
 }
 

@@ -22,7 +22,7 @@ static int write_file(int directory, const char *name, const struct bytes *entri
 
 int evidence_create(int runner_directory, const struct evidence_first *first)
 {
-    struct bytes *chain = base_alloc(first->authority_count + 1, sizeof *chain);
+    AUTO_FREE struct bytes *chain = base_alloc(first->authority_count + 1, sizeof *chain);
     static const char *const names[] = {"authority", "node", "floors", "journal"};
     for (size_t i = 0; i < COUNT_OF(names); i++) // left by an attempt that did not come to its pin
         unlinkat(runner_directory, names[i], 0);
@@ -30,7 +30,6 @@ int evidence_create(int runner_directory, const struct evidence_first *first)
     for (size_t i = 0; i < first->authority_count; i++)
         chain[i + 1] = first->authority[i];
     int r = write_file(runner_directory, "authority", chain, first->authority_count + 1);
-    free(chain);
     if (r == 0)
         r = write_file(runner_directory, "node", first->node, first->node_count);
     for (size_t i = 2; r == 0 && i < COUNT_OF(names); i++) // empty: the first start may find no room

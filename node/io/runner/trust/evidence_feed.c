@@ -301,7 +301,7 @@ static struct shown_end end_of(const struct event_row *row)
 // Returns why not. A part of a rollout looks like a run of a job on each node; those the core leaves out.
 static const char *read_end(const struct envelope *envelope, size_t index, struct shown_end *ret_end)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct row_list list;
     struct event_row row = {.signer = envelope->signer};
     const char *why_not = "the end is malformed";
@@ -311,7 +311,6 @@ static const char *read_end(const struct envelope *envelope, size_t index, struc
     }
     if (!why_not)
         *ret_end = end_of(&row);
-    arena_deinit(&arena);
     return why_not;
 }
 

@@ -279,9 +279,8 @@ static void decode_pauses(struct reader *reader, struct floor *floor)
 static void load_entry(void *context, struct bytes payload)
 {
     struct floors *floors = context;
-    struct reader reader;
     uint8_t job[16];
-    reader_init(&reader, payload);
+    struct reader reader = reader_of(payload);
     uint8_t format = reader_u8(&reader);
     reader_copy(&reader, job, sizeof job);
     struct floor *floor = format == FORMAT ? get(floors, job) : NULL;
@@ -301,17 +300,15 @@ static void load_entry(void *context, struct bytes payload)
 
 static int append(struct applog *log, const struct floor *floor)
 {
-    struct buffer out = {0};
+    CLEANUP(buffer_deinit) struct buffer out = {0};
     encode(floor, &out);
-    int r = applog_append(log, buffer_view(&out));
-    buffer_deinit(&out);
-    return r;
+    return applog_append(log, buffer_view(&out));
 }
 
 static void write_fresh(void *context, struct applog *fresh)
 {
     const struct floors *floors = context;
-    struct buffer out = {0};
+    CLEANUP(buffer_deinit) struct buffer out = {0};
     for (size_t i = 0; i < floors->slot_count; i++) {
         if (!floors->slots[i])
             continue;
@@ -319,7 +316,6 @@ static void write_fresh(void *context, struct applog *fresh)
         encode(floors->slots[i], &out);
         applog_append_late(fresh, buffer_view(&out));
     }
-    buffer_deinit(&out);
 }
 
 int floors_open(struct floors *floors, int directory)

@@ -16,23 +16,20 @@ static struct checked_file pin_file(int runner_directory)
 int pin_save(int runner_directory, const struct pin *pin)
 {
     struct checked_file file = pin_file(runner_directory);
-    struct buffer payload = {0};
+    CLEANUP(buffer_deinit) struct buffer payload = {0};
     buffer_add(&payload, pin->fleet.hash.b, sizeof pin->fleet.hash.b);
     buffer_add(&payload, pin->node_key.b, sizeof pin->node_key.b);
     buffer_add_text(&payload, pin->node_name);
-    int r = checked_file_write(&file, buffer_view(&payload));
-    buffer_deinit(&payload);
-    return r;
+    return checked_file_write(&file, buffer_view(&payload));
 }
 
 int pin_load(int runner_directory, struct pin *ret_pin)
 {
     struct checked_file file = pin_file(runner_directory);
-    struct buffer payload = {0};
-    struct reader reader;
+    CLEANUP(buffer_deinit) struct buffer payload = {0};
     struct pin pin = {0};
     int r = checked_file_read(&file, &payload);
-    reader_init(&reader, buffer_view(&payload));
+    struct reader reader = reader_of(buffer_view(&payload));
     reader_copy(&reader, pin.fleet.hash.b, sizeof pin.fleet.hash.b);
     reader_copy(&reader, pin.node_key.b, sizeof pin.node_key.b);
     if (r == 0 && (reader.failed || reader.rest.size == 0 || reader.rest.size >= sizeof pin.node_name))
@@ -41,6 +38,5 @@ int pin_load(int runner_directory, struct pin *ret_pin)
         reader_copy(&reader, pin.node_name, reader.rest.size);
         *ret_pin = pin;
     }
-    buffer_deinit(&payload);
     return r;
 }

@@ -58,10 +58,7 @@ void shown_add_order(struct shown *shown, struct shown_order *order)
 
 const struct shown_event *shown_find_event(const struct shown *shown, const struct hash *id)
 {
-    for (size_t i = 0; i < shown->event_count; i++)
-        if (hash_equal(&shown->events[i].id, id))
-            return &shown->events[i];
-    return NULL;
+    return FIND_BY(shown->events, shown->event_count, id, id);
 }
 
 void shown_add_event(struct shown *shown, const struct shown_event *event)

@@ -51,18 +51,12 @@ struct run_id trials_id(const struct run_id *run, const struct hash *definition)
 
 static struct trials_item *find(const struct trials *trials, const struct run_id *id)
 {
-    for (size_t i = 0; i < trials->count; i++)
-        if (run_id_equal(&trials->items[i].id, id))
-            return &trials->items[i];
-    return NULL;
+    return FIND_BY(trials->items, trials->count, id, id);
 }
 
 static struct trials_item *find_pid(const struct trials *trials, pid_t pid)
 {
-    for (size_t i = 0; i < trials->count; i++)
-        if (trials->items[i].pid == pid)
-            return &trials->items[i];
-    return NULL;
+    return FIND_BY(trials->items, trials->count, pid, &pid);
 }
 
 void trials_tick(struct trials *trials, uint64_t now_ms)

@@ -24,8 +24,6 @@ enum {
     TRIALS_COUNT_MAX = 64,
 };
 
-struct trials_item;
-
 struct trials {
     struct trials_item *items; // owned
     size_t count, capacity;
