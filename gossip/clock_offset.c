@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "proto/sorted.h"
+
 enum {
     SET_MS = 50,         // our wall clock moved this much more or less than time passed: it was set
     DRIFT_ONE_IN = 5000, // 200 ppm
@@ -38,12 +40,6 @@ void clock_offset_add(struct clock_offset *offset, const struct clock_offset_sam
     *offset = fresh;
 }
 
-static int ascending(const void *a, const void *b)
-{
-    int64_t left = *(const int64_t *)a, right = *(const int64_t *)b;
-    return (left > right) - (left < right);
-}
-
 int64_t clock_offset_median_ms(const struct clock_offset *const *offsets, size_t count, int64_t near_ms)
 {
     AUTO_FREE int64_t *values = base_alloc(count + 1, sizeof *values);
@@ -51,7 +47,7 @@ int64_t clock_offset_median_ms(const struct clock_offset *const *offsets, size_t
     for (size_t i = 0; i < count; i++)
         if (offsets[i]->known)
             values[known++] = offsets[i]->offset_ms;
-    qsort(values, known, sizeof *values, ascending);
+    qsort(values, known, sizeof *values, sorted_by_int64);
     int64_t low = known ? values[(known - 1) / 2] : 0, high = known ? values[known / 2] : 0;
     return llabs(low - near_ms) <= llabs(high - near_ms) ? low : high;
 }

@@ -241,9 +241,8 @@ void judge_failed(struct gossip *gossip, struct probe_action *action)
 
 void judge_refute(struct gossip *gossip, const struct node_id *teller)
 {
-    bool is_noted = node_id_is_zero(teller);
-    for (size_t i = 0; i < gossip->teller_count; i++)
-        is_noted = is_noted || node_id_equal(&gossip->tellers[i], teller);
+    bool is_noted =
+        node_id_is_zero(teller) || node_id_is_among(teller, gossip->tellers, gossip->teller_count);
     if (!is_noted && gossip->teller_count < COUNT_OF(gossip->tellers))
         gossip->tellers[gossip->teller_count++] = *teller;
     if (!gossip->is_signing)

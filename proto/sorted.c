@@ -16,6 +16,12 @@ int sorted_pointers_by_node(const void *element, const void *id)
     return sorted_by_node(pointer, id);
 }
 
+int sorted_by_int64(const void *element, const void *key)
+{
+    int64_t left = *(const int64_t *)element, right = *(const int64_t *)key;
+    return (left > right) - (left < right);
+}
+
 bool sorted_find(const struct sorted *sorted, const void *key, size_t *ret_at)
 {
     const char *elements = sorted->elements;

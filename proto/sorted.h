@@ -22,6 +22,8 @@ struct sorted {
 
 // The usual orders: of structs that begin with their node id, and of pointers to such.
 sorted_compare sorted_by_node, sorted_pointers_by_node;
+// Ascending order of int64_t; also fits qsort.
+sorted_compare sorted_by_int64;
 
 // True when an element has the key, and where; otherwise false, and where it would belong.
 bool sorted_find(const struct sorted *sorted, const void *key, size_t *ret_at);

@@ -39,6 +39,9 @@ void api_refuse_job(struct api *api, uint64_t client, const char *name);
 bool api_find_nodes(struct api *api, uint64_t client, const struct control_request *request,
                     struct node_id *out) WARN_UNUSED;
 
+// Sends one signed record to the client, as one reply of several.
+void api_reply_record(struct api *api, uint64_t client, struct bytes envelope);
+
 void api_request(struct api *api, uint64_t client, const struct control_request *request);
 void api_drained(struct api *api, uint64_t client); // it has read all that was said
 void api_tick(struct api *api);                     // after every event: asks again where it is time

@@ -10,19 +10,13 @@
 #include "node/core/intake/ask.h"
 #include "node/core/self/self.h"
 
-static void reply_record(struct api *api, uint64_t client, struct bytes envelope)
-{
-    struct control_reply reply = {.kind = CONTROL_REPLY_RECORD, .is.record = envelope};
-    answer_reply(api->answers, client, &reply);
-}
-
 // No orders: they would be carried out again.
 static void reply_table(struct api *api, uint64_t client)
 {
     for (struct table_job *job = NULL; (job = table_next_job(&api->self->table, job));)
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
             if (record->is_live && record->kind != TABLE_RECORD_ORDER)
-                reply_record(api, client, table_record_bytes(record));
+                api_reply_record(api, client, table_record_bytes(record));
     answer_last(api->answers, client, 0, "%s", "");
 }
 
@@ -49,7 +43,7 @@ void api_backup_row(struct api *api, struct answer *answer, const struct event_r
     if (row->kind == EVENT_ROW_STORY || hash_equal(&answer->cause, &row->record))
         return;
     answer->cause = row->record;
-    reply_record(api, answer->client, row->envelope);
+    api_reply_record(api, answer->client, row->envelope);
 }
 
 void api_backup_done(struct api *api, struct answer *answer)

@@ -12,7 +12,7 @@
 #include "node/core/self/self.h"
 #include "node/core/transport/door_guests.h"
 
-static void reply_record(struct api *api, uint64_t client, struct bytes envelope)
+void api_reply_record(struct api *api, uint64_t client, struct bytes envelope)
 {
     struct control_reply reply = {.kind = CONTROL_REPLY_RECORD, .is.record = envelope};
     answer_reply(api->answers, client, &reply);
@@ -23,7 +23,7 @@ static void reply_with_id(struct api *api, uint64_t client, const struct record_
     CLEANUP(buffer_deinit) struct buffer record = {0};
     buffer_add(&record, id->hash.b, sizeof id->hash.b);
     buffer_add(&record, envelope.data, envelope.size);
-    reply_record(api, client, buffer_view(&record));
+    api_reply_record(api, client, buffer_view(&record));
 }
 
 // Orders are over soon, so none of them stays.
@@ -67,22 +67,23 @@ void api_invites(struct api *api, uint64_t client, const struct control_request 
 {
     (void)request;
     for (const struct directory_record *invite = NULL; (invite = door_guests_next_open(api->net, invite));)
-        reply_record(api, client, directory_record_bytes(invite));
+        api_reply_record(api, client, directory_record_bytes(invite));
     answer_last(api->answers, client, 0, "%s", "");
 }
 
 void api_authority(struct api *api, uint64_t client, const struct control_request *request)
 {
     if (request->from_number == 0)
-        reply_record(api, client, buffer_view(&api->self->authority.genesis_envelope));
+        api_reply_record(api, client, buffer_view(&api->self->authority.genesis_envelope));
     for (size_t i = authority_log_index_of(&api->self->authority, request->from_number);
          i < api->self->authority.entry_count; i++)
-        reply_record(api, client, buffer_view(&api->self->authority.entries[i]->envelope));
+        api_reply_record(api, client, buffer_view(&api->self->authority.entries[i]->envelope));
     CLEANUP(record_queue_deinit) struct record_queue proof = {0};
     struct record_id id;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
         directory_prove(&api->self->directory, &node->id, &proof);
     while (record_queue_take(&proof, &id))
-        reply_record(api, client, directory_record_bytes(directory_find_record(&api->self->directory, &id)));
+        api_reply_record(api, client,
+                         directory_record_bytes(directory_find_record(&api->self->directory, &id)));
     answer_last(api->answers, client, 0, "%s", "");
 }

@@ -3,12 +3,7 @@
 #include <stdlib.h>
 
 #include "proto/limits.h"
-
-static int compare_instants(const void *a, const void *b)
-{
-    int64_t left = *(const int64_t *)a, right = *(const int64_t *)b;
-    return (left > right) - (left < right);
-}
+#include "proto/sorted.h"
 
 bool at_init(const int64_t *instants_ms, size_t count, struct at *ret, struct trigger_error *ret_error)
 {
@@ -19,7 +14,7 @@ bool at_init(const int64_t *instants_ms, size_t count, struct at *ret, struct tr
         if (instants_ms[i] < 0 || instants_ms[i] > LIMIT_WALL_MS_MAX)
             return trigger_error_set(ret_error, 0, "instant %zu lies outside the years 1970-2490", i + 1);
     struct at at = {.instants_ms = base_copy(instants_ms, count * sizeof *instants_ms)};
-    qsort(at.instants_ms, count, sizeof *at.instants_ms, compare_instants);
+    qsort(at.instants_ms, count, sizeof *at.instants_ms, sorted_by_int64);
     for (size_t i = 0; i < count; i++)
         if (i == 0 || at.instants_ms[i] != at.instants_ms[i - 1])
             at.instants_ms[at.count++] = at.instants_ms[i];

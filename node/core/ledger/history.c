@@ -206,7 +206,8 @@ void history_sort(struct history *gather)
     qsort(gather->items, gather->count, sizeof *gather->items, newest_first);
 }
 
-bool history_is_superseded(const struct history_due *due, const struct history_run *run)
+// True if the owner claimed the attempt for itself and then dispatched it to another node, so it never ran.
+static bool is_superseded(const struct history_due *due, const struct history_run *run)
 {
     if (run->status != LEDGER_OPEN || run->is_live || !node_id_equal(&run->owner, &run->executor))
         return false;
@@ -242,7 +243,7 @@ const struct history_run *history_deciding_run(const struct history_due *due)
     const struct history_run *deciding = NULL;
     for (size_t i = 0; i < due->run_count; i++) {
         const struct history_run *run = &due->runs[i];
-        if (!history_is_superseded(due, run) && (!deciding || decides_over(due, run, deciding)))
+        if (!is_superseded(due, run) && (!deciding || decides_over(due, run, deciding)))
             deciding = run;
     }
     return deciding;

@@ -86,8 +86,6 @@ void history_join(struct history *gather, history_find_trigger *find_trigger, co
 // --- one due time ---
 
 int64_t history_time_ms(const struct history_due *due); // its due time, or when its order came
-// Its owner had claimed it for itself and then handed the attempt to another node: it is no run.
-bool history_is_superseded(const struct history_due *due, const struct history_run *run);
 // Its last attempt is claimed and has not ended.
 bool history_has_open_attempt(const struct history_due *due);
 // The attempt that decides; NULL when there is none (a verdict only).

@@ -54,8 +54,7 @@ static json_t *success(const struct route *route)
                                 format == &format_json ? response_schema(route->replies) : NULL);
     if (format == &format_prometheus)
         json_object_set_new(content, FORMAT_OPENMETRICS, json_object());
-    json_t *response = json_pack("{s:s%, s:o}", "description", text.data, text.size, "content", content);
-    return response;
+    return json_pack("{s:s%, s:o}", "description", text.data, text.size, "content", content);
 }
 
 static json_t *parameter_schema(const struct route_parameter *parameter)

@@ -16,14 +16,6 @@ static void answer(struct runner *runner, const struct evidence_answer *answer)
     child_send(&runner->child, &frame);
 }
 
-static void send_denied(struct runner *runner, const struct check *check)
-{
-    struct frame frame = {
-        .kind = FRAME_DENIED, .run = check->run, .start = *check->start, .rule = check->rule};
-    reason_copy(frame.reason, sizeof frame.reason, check->reason.packed);
-    child_send(&runner->child, &frame);
-}
-
 // The oldest gives way: the network process will ask again.
 static void park(struct runner *runner, const struct frame_start *start, const struct hash *needed)
 {
@@ -65,7 +57,7 @@ static void try_start(struct runner *runner, const struct frame_start *start)
     else if (outcome == CHECK_NEED)
         park(runner, start, &check.needed);
     else
-        send_denied(runner, &check);
+        start_deny(runner, &check, check.rule, check.reason.packed);
     check_deinit(&check);
 }
 

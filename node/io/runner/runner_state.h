@@ -117,6 +117,8 @@ void runner_settle_leftovers(struct runner *runner);
 
 // start.c - rule 8
 void start_run(struct runner *runner, const struct check *check);
+// Reports to the network process that the start was refused under `rule`.
+void start_deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason);
 void start_settle(struct runner *runner);    // commands run, or do not: starters.h
 void start_sync_soon(struct runner *runner); // call after a journal write: syncs within RUNNER_SYNC_MS
 void start_ended(struct runner *runner, struct processes_run *run); // journal and network process

@@ -85,7 +85,7 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
     return run;
 }
 
-static void deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason)
+void start_deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason)
 {
     struct frame frame = {.kind = FRAME_DENIED, .run = check->run, .start = *check->start, .rule = rule};
     reason_copy(frame.reason, sizeof frame.reason, reason);
@@ -184,10 +184,10 @@ void start_run(struct runner *runner, const struct check *check)
     if (r == 0)
         note_interval(runner, check);
     if (r == JOURNAL_FULL) {
-        deny(runner, check, 5, REASON_CONST(JOURNAL_FULL));
+        start_deny(runner, check, 5, REASON_CONST(JOURNAL_FULL));
     } else if (r != 0) {
         runner_give_up(runner, r);
-        deny(runner, check, 8, reason_make(REASON_JOURNAL_ERROR, strerror(-r)).packed);
+        start_deny(runner, check, 8, reason_make(REASON_JOURNAL_ERROR, strerror(-r)).packed);
     } else {
         begin(runner, check, &run);
     }

@@ -182,12 +182,6 @@ bool seen_add(struct seen *seen, const struct seen_key *key, uint16_t attempt, i
     return true;
 }
 
-static int compare_times(const void *a, const void *b)
-{
-    const int64_t *left = a, *right = b;
-    return *left < *right ? -1 : *left > *right;
-}
-
 // The oldest time that is among the newest SEEN_COUNT_KEPT.
 static int64_t kept_since(const struct seen *seen)
 {
@@ -196,7 +190,7 @@ static int64_t kept_since(const struct seen *seen)
     for (size_t i = 0; i < seen->slot_count; i++)
         if (seen->slots[i].attempt)
             times[count++] = seen->slots[i].at_ms;
-    qsort(times, count, sizeof *times, compare_times);
+    qsort(times, count, sizeof *times, sorted_by_int64);
     return times[count - SEEN_COUNT_KEPT];
 }
 

@@ -186,10 +186,7 @@ static int feed_delete(struct feeding *feeding, const struct floors_signed *by)
 
 static bool is_target(const struct evidence *evidence, const struct order *order)
 {
-    for (size_t i = 0; i < order->target_count; i++)
-        if (node_id_equal(&order->targets[i], &evidence->self))
-            return true;
-    return order->target_count == 0;
+    return order->target_count == 0 || node_id_is_among(&evidence->self, order->targets, order->target_count);
 }
 
 static int feed_order(struct feeding *feeding, const struct floors_signed *by)
