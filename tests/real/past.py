@@ -39,7 +39,7 @@ class Past:
                  step=dues.step if len(dues) > 1 else 0, run=run, status=status)
 
     def missed(self, signer, job, dues):
-        message = field(2, dues[-1]) + field(3, len(dues)) + field(4, MISSED) + field(5, b"no node was there") + field(6, dues[-1])
+        message = field(2, dues[-1]) + field(3, len(dues)) + field(4, MISSED) + field(5, b"\x02NO_NODE\x03") + field(6, dues[-1])
         self.add(VERDICT, signer, message, job=job, first=dues[0], last=dues[-1], count=len(dues), step=0, run=None, status=MISSED)
 
 
