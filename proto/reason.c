@@ -10,7 +10,8 @@ enum {
     CLAUSE_START = 0x02,
     CLAUSE_END = 0x03,
     ARGUMENT_START = 0x1f,
-    NESTING_MAX = 6, // deeper reasons, which only a malicious peer sends, are rendered as ""
+    NESTING_MAX = 6,         // deeper reasons, which only a malicious peer sends, are rendered as ""
+    SHORTENED_SIZE_MIN = 24, // bytes that a shortened argument keeps; more than any number has
 };
 
 // ---- the table ----
@@ -180,10 +181,35 @@ struct reason_text reason_string(const char *packed, const char *name)
 
 // ---- building ----
 
+// Shortens the longest text argument by up to `excess` bytes. Returns false if all of them are short.
+static bool shorten_argument(char *packed, size_t excess)
+{
+    char *longest = NULL;
+    size_t length = SHORTENED_SIZE_MIN + sizeof "...";
+    for (char *at = packed; (at = strchr(at, ARGUMENT_START));) {
+        size_t size = strcspn(++at, "\2\3\37");
+        longest = size >= length ? at : longest;
+        length = MAX_OF(length, size);
+    }
+    if (!longest)
+        return false;
+    size_t kept = length - MIN_OF(excess + 3, length - SHORTENED_SIZE_MIN);
+    while (kept && (longest[kept] & 0xc0) == 0x80) // inside a UTF-8 character
+        kept--;
+    memset(longest + kept, '.', 3);
+    memmove(longest + kept + 3, longest + length, strlen(longest + length) + 1);
+    return true;
+}
+
 void reason_copy(char *out, size_t size, const char *packed)
 {
-    snprintf(out, size, "%s", packed ? packed : "");
+    char *shortened = packed && strlen(packed) >= size ? base_copy_text(packed) : NULL;
+    while (shortened && strlen(shortened) >= size &&
+           shorten_argument(shortened, strlen(shortened) + 1 - size))
+        continue;
+    snprintf(out, size, "%s", shortened ? shortened : packed ? packed : "");
     name_trim(out);
+    free(shortened);
 }
 
 void reason_append(struct reason *reason, const char *packed)
@@ -209,7 +235,7 @@ struct reason_value reason_value_unsigned(uint64_t number)
 }
 
 // File names and command output may hold any bytes. Those that are not UTF-8 or are separators become '?'.
-static void append_text(struct reason *reason, const char *text)
+static void append_text(struct buffer *out, const char *text)
 {
     char clean[REASON_ARGUMENT_SIZE] = "";
     size_t length = strlen(text);
@@ -221,28 +247,30 @@ static void append_text(struct reason *reason, const char *text)
         if (!size || text[at] == CLAUSE_START || text[at] == CLAUSE_END || text[at] == ARGUMENT_START)
             clean[at] = '?';
     }
-    reason_append(reason, clean);
+    buffer_add_text(out, clean);
 }
 
 struct reason reason_pack(enum reason_code code, size_t count, const struct reason_value *values)
 {
     struct parameter parameters[REASON_ARGUMENT_COUNT_MAX];
     struct reason reason = {0};
+    struct buffer out = {0};
     size_t parameter_count = list_parameters(code, parameters);
     assert(count == parameter_count);
-    snprintf(reason.packed, sizeof reason.packed, "%c%s", CLAUSE_START, name_of(code));
+    buffer_add_format(&out, "%c%s", CLAUSE_START, name_of(code));
     for (size_t i = 0; i < count; i++) {
-        char start[24] = {ARGUMENT_START};
         assert((parameters[i].type >= NUMBER) == !values[i].text);
+        buffer_add_u8(&out, ARGUMENT_START);
         if (values[i].number)
-            snprintf(start + 1, sizeof start - 1, "%" PRId64, values[i].number);
-        reason_append(&reason, start);
-        if (parameters[i].type == NESTED)
-            reason_append(&reason, values[i].text);
+            buffer_add_format(&out, "%" PRId64, values[i].number);
+        else if (parameters[i].type == NESTED)
+            buffer_add_text(&out, values[i].text);
         else if (values[i].text)
-            append_text(&reason, values[i].text);
+            append_text(&out, values[i].text);
     }
-    reason_append(&reason, (const char[]){CLAUSE_END, 0});
+    buffer_add(&out, (const char[]){CLAUSE_END, 0}, 2);
+    reason_copy(reason.packed, sizeof reason.packed, (const char *)out.data);
+    buffer_deinit(&out);
     return reason;
 }
 
@@ -265,7 +293,7 @@ static void render_argument(struct rendering *rendering, struct argument argumen
         return;
     }
     if (argument.type == TIME && rendering->clock) {
-        rendering->clock->print(rendering->clock->context, number, &rendering->out);
+        rendering->clock->print(rendering->clock->context, instant_printable_ms(number), &rendering->out);
         return;
     }
     if (argument.type == TIME)

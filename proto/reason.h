@@ -28,8 +28,8 @@
 
 enum {
     REASON_ARGUMENT_COUNT_MAX = 8,
-    REASON_SIZE = 512,          // of a packed reason, with its terminator; the excess is cut off
-    REASON_ARGUMENT_SIZE = 256, // of one text argument; likewise
+    REASON_SIZE = 512,          // of a packed reason, with its terminator; see reason_copy
+    REASON_ARGUMENT_SIZE = 256, // of one text argument; the excess is cut off
 };
 
 enum reason_code {
@@ -59,7 +59,8 @@ struct reason_text {
 
 // Adds the clauses of `packed` after those that `reason` has.
 void reason_append(struct reason *reason, const char *packed);
-// Copies into an array of `size` bytes, cutting between characters if it must.
+// Copies into an array of `size` bytes, shortening long text arguments with "..." if it does not fit, so that
+// the codes and numbers survive. If that is not enough, the end is cut off between characters.
 void reason_copy(char *out, size_t size, const char *packed);
 
 // ---- deciding; NULL counts as "" ----

@@ -68,6 +68,34 @@ static void long_arguments_are_cut_between_characters(void **state)
     assert_true(name_is_text(bytes_of_text(reason_text(reason.packed).text), LIMIT_TEXT_SIZE_MAX));
 }
 
+static void a_long_argument_does_not_displace_the_rest(void **state)
+{
+    (void)state;
+    char path[301] = "", copy[160];
+    memset(path, 'x', sizeof path - 1);
+    const struct reason cause = reason_make(REASON_USER_UNKNOWN, "ann");
+    reason_copy(copy, sizeof copy, reason_make(REASON_WATCH_FAILED, path, cause.packed).packed);
+    assert_string_equal(reason_string(copy, "cause").text, cause.packed);
+    assert_string_equal(strrchr(reason_string(copy, "path").text, 'x'), "x...");
+    assert_int_equal(reason_number(reason_make(REASON_PAUSED, path, 0, path, 12).packed, "count"), 12);
+}
+
+static void print_ms(const void *context, int64_t wall_ms, struct buffer *out)
+{
+    (void)context;
+    buffer_add_format(out, "%lld", (long long)wall_ms);
+}
+
+// Calendar arithmetic is not defined for every time that a peer can send.
+static void a_clock_gets_only_printable_times(void **state)
+{
+    (void)state;
+    const struct reason_clock clock = {print_ms, NULL};
+    assert_string_equal(
+        reason_text_local(reason_make(REASON_PAUSED, "", INT64_MAX, "", 0).packed, &clock).text,
+        "paused until 253402128000000");
+}
+
 static void an_unknown_code_is_rendered_by_name(void **state)
 {
     (void)state;
@@ -129,6 +157,8 @@ int main(void)
         cmocka_unit_test(clauses_are_joined_and_found),
         cmocka_unit_test(a_text_argument_cannot_forge_a_clause),
         cmocka_unit_test(long_arguments_are_cut_between_characters),
+        cmocka_unit_test(a_long_argument_does_not_displace_the_rest),
+        cmocka_unit_test(a_clock_gets_only_printable_times),
         cmocka_unit_test(an_unknown_code_is_rendered_by_name),
         cmocka_unit_test(every_string_of_fragments_is_accepted),
         cmocka_unit_test(every_template_is_well_formed),
