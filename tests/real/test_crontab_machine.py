@@ -81,7 +81,7 @@ class Machine(story.Story):
             made = self.imported("-", "--user", user, "--node", node, stdin="@yearly /opt/backup\n")
             said = self.node.run("apply", "-", stdin=made.stdout)
             self.assertIn("1 added, 0 changed", said.stdout)
-            self.assertEqual("is not in the fleet" in said.stderr, node == "two")
+            self.assertEqual("is no member" in said.stderr, node == "two")
 
     def test_old_lines_go_off_once_their_jobs_can_run_and_come_back(self):
         self.start()

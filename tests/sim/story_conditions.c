@@ -20,9 +20,11 @@ static const struct sim_job backup = {.name = "backup",
 
 static void answer(struct sim *sim, uint8_t rule)
 {
+    static struct reason reading;
+    reading = reason_make(REASON_SENSOR_TOO_LOW, "battery", "12", " %", "30");
     for (size_t i = 0; i < sim->node_count; i++) {
         sim->nodes[i]->runner.when_rule = rule;
-        sim->nodes[i]->runner.when_reading = READING;
+        sim->nodes[i]->runner.when_reading = reading.packed;
     }
 }
 
