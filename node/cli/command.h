@@ -15,6 +15,14 @@ enum command_status { // exit code of the process; see `katydid help exit-codes`
     COMMAND_PARTIAL = 5,
 };
 
+// Evaluates `call` once. Unless it yields COMMAND_DONE, returns its status from the calling function.
+#define RETURN_IF_ERROR(call)                                                                                \
+    do {                                                                                                     \
+        int call_status = (call);                                                                            \
+        if (call_status != COMMAND_DONE)                                                                     \
+            return call_status;                                                                              \
+    } while (0)
+
 struct command_option {
     const char *name;     // without the dashes
     const char *argument; // "DUR"; NULL for a switch

@@ -140,7 +140,7 @@ static void offer_name(const struct completion *completion, const char *text)
 
 static void offer_names(const struct completion *completion, enum control_request_kind kind)
 {
-    char *usual = place_dir(&(struct command_line){0});
+    AUTO_FREE char *usual = place_dir(&(struct command_line){0});
     struct client client;
     if (client_open_quietly(completion->directory ? completion->directory : usual, &client)) {
         client.wait = wait_briefly;
@@ -153,7 +153,6 @@ static void offer_names(const struct completion *completion, enum control_reques
         }
     }
     client_close(&client);
-    free(usual);
 }
 
 // The first word of each alternative of a usage, like `[add NAME|rm NAME]` or `RUN|JOB`.

@@ -36,7 +36,7 @@ static void print_term(const char *prefix, const struct command_option *term)
 {
     const struct print_text shown = print_format("%s%s%s%s", prefix, term->name, term->argument ? " " : "",
                                                  term->argument ? term->argument : "");
-    char *help = command_option_describe(term);
+    AUTO_FREE char *help = command_option_describe(term);
     if (term->heading)
         print_heading(term->heading);
     if (strlen(shown.text) > TERM_WIDTH)
@@ -44,7 +44,6 @@ static void print_term(const char *prefix, const struct command_option *term)
     else
         printf("  %-*s ", TERM_WIDTH, shown.text);
     print_text(help, TERM_WIDTH + 3);
-    free(help);
 }
 
 static void print_options(const char *heading, const struct command *command)
@@ -129,12 +128,11 @@ static void print_job_keys(void)
 static void print_topic(const struct help_topic *topic)
 {
     for (const char *rest = topic->text; *rest; rest = strchr(rest, '\n') + 1) {
-        char *line = print_new("%.*s", (int)strcspn(rest, "\n"), rest);
+        AUTO_FREE char *line = print_new("%.*s", (int)strcspn(rest, "\n"), rest);
         if (line[0] == ' ')
             puts(line);
         else
             print_text(line, 0);
-        free(line);
     }
     for (const struct command_option *term = topic->terms; term && term->name; term++)
         print_term("", term);

@@ -104,10 +104,8 @@ static bool begins_with(const struct buffer *file, const char *words)
 
 bool archive_may_replace(const char *path)
 {
-    struct buffer head = {0};
-    bool may = file_load(path, strlen(KIN), &head) == 0 && (!head.size || begins_with(&head, KIN));
-    buffer_deinit(&head);
-    return may;
+    CLEANUP(buffer_deinit) struct buffer head = {0};
+    return file_load(path, strlen(KIN), &head) == 0 && (!head.size || begins_with(&head, KIN));
 }
 
 // Of any size, for `backup` writes any; but only what begins like one.

@@ -24,12 +24,11 @@ struct record_id birth_sign_keys(const struct agent_keys *keys, const struct rec
     struct node_keys record = {
         .datagram_key = agent_keys_datagram_key(keys), .serial = 1, .admission = admission->hash};
     struct envelope_signer signer = agent_keys_signer(keys);
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     snprintf(record.version, sizeof record.version, "%s", KATYDID_VERSION);
     node_keys_encode(&record, &body);
     struct record_id id = envelope_sign(&signer, ENVELOPE_KEYS, buffer_view(&body), out);
     sodium_memzero(&signer, sizeof signer);
-    buffer_deinit(&body);
     return id;
 }
 
@@ -155,14 +154,13 @@ int birth_save(const struct agent_dir *dir, const struct birth *birth)
 // What proves to the runner that this node belongs to the fleet. free() it.
 static struct bytes *prove(const struct directory *directory, const struct node_id *self, size_t *ret_count)
 {
-    struct record_queue queue = {0};
+    CLEANUP(record_queue_deinit) struct record_queue queue = {0};
     struct record_id id;
     struct bytes *views = NULL;
     size_t capacity = 0;
     directory_prove(directory, self, &queue);
     while (record_queue_take(&queue, &id))
         *APPEND(views, *ret_count, capacity) = directory_record_bytes(directory_find_record(directory, &id));
-    record_queue_deinit(&queue);
     return views;
 }
 

@@ -113,12 +113,11 @@ static void write_request(const struct client *client)
 
 void client_send(struct client *client, const struct control_request *request)
 {
-    struct buffer message = {0};
+    CLEANUP(buffer_deinit) struct buffer message = {0};
     control_request_encode(request, &message);
     buffer_clear(&client->request);
     buffer_add_u32(&client->request, (uint32_t)message.size);
     buffer_add(&client->request, message.data, message.size);
-    buffer_deinit(&message);
     buffer_clear(&client->input);
     client->taken_size = 0;
     client->reply_count = 0;

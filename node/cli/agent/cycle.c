@@ -202,19 +202,15 @@ void cycle_notice_missing(const struct cycle *cycle, const char *job)
 
 int cycle_check(struct session *session, const struct definition *definition)
 {
-    struct cycle cycle = {0};
+    CLEANUP(cycle_deinit) struct cycle cycle = {0};
     char name[NAME_JOB_ROOM], circle[CYCLE_TEXT_ROOM];
     if (!cycle_has_upstream(definition))
         return COMMAND_DONE;
     name_join_job(definition->namespace_name, definition->name, name);
-    int status = cycle_add_table(&cycle, session);
-    if (status == COMMAND_DONE) {
-        cycle_add(&cycle, definition);
-        if (cycle_find(&cycle, name, circle))
-            status = cycle_refuse(name, circle);
-        else
-            cycle_notice_missing(&cycle, name);
-    }
-    cycle_deinit(&cycle);
-    return status;
+    RETURN_IF_ERROR(cycle_add_table(&cycle, session));
+    cycle_add(&cycle, definition);
+    if (cycle_find(&cycle, name, circle))
+        return cycle_refuse(name, circle);
+    cycle_notice_missing(&cycle, name);
+    return COMMAND_DONE;
 }

@@ -92,7 +92,7 @@ static int refuse(const struct definition *definition, const struct verdict *ver
 {
     const struct resources *demand = &definition->demand;
     const struct resources_item *lack = resources_find_lack(&verdict->nearest->capacity, demand);
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     char job[NAME_JOB_ROOM];
     name_join_job(definition->namespace_name, definition->name, job);
     for (size_t i = 0; i < demand->count; i++)
@@ -107,9 +107,7 @@ static int refuse(const struct definition *definition, const struct verdict *ver
     else
         buffer_add_format(&text, "; demand less, or start an agent with --resource %s",
                           describe(lack, false).text);
-    print_failure("%s: %.*s", name_short_job(job), (int)text.size, (const char *)text.data);
-    buffer_deinit(&text);
-    return COMMAND_FAILED;
+    return print_failure("%s: %.*s", name_short_job(job), (int)text.size, (const char *)text.data);
 }
 
 static int check_room(const struct session *session, const struct definition *definition,
@@ -193,22 +191,18 @@ int demand_check_among(struct session *session, const struct definition *definit
 {
     if (!definition->demand.count && !definition->parts.kind && !definition_chooses_nodes(definition))
         return COMMAND_DONE;
-    int status = demand_nodes_ask(&session->client, nodes);
-    if (status == COMMAND_DONE)
-        notice_strangers(definition, nodes);
-    if (status == COMMAND_DONE && definition->demand.count)
-        status = check_room(session, definition, nodes);
-    return status == COMMAND_DONE ? check_parts(definition, count_matching(session, definition, nodes))
-                                  : status;
+    RETURN_IF_ERROR(demand_nodes_ask(&session->client, nodes));
+    notice_strangers(definition, nodes);
+    if (definition->demand.count)
+        RETURN_IF_ERROR(check_room(session, definition, nodes));
+    return check_parts(definition, count_matching(session, definition, nodes));
 }
 
 int demand_check(struct session *session, const struct definition *definition)
 {
-    struct demand_nodes nodes = {0};
+    CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
     memcpy(nodes.stranger, definition->node, sizeof nodes.stranger); // of one job the agent tells that
-    int status = demand_check_among(session, definition, &nodes);
-    demand_nodes_deinit(&nodes);
-    return status;
+    return demand_check_among(session, definition, &nodes);
 }
 
 void demand_nodes_deinit(struct demand_nodes *nodes)

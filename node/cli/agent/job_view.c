@@ -27,10 +27,9 @@ static int take(const struct trust *trust, const struct control_reply *reply, st
         ret_view->dead_life = row->life;
         return COMMAND_DONE;
     }
-    int status = trust_open_definition(trust, row->job, row->definition, &ret_view->signed_);
-    if (status == COMMAND_DONE)
-        ret_view->row = row;
-    return status;
+    RETURN_IF_ERROR(trust_open_definition(trust, row->job, row->definition, &ret_view->signed_));
+    ret_view->row = row;
+    return COMMAND_DONE;
 }
 
 int job_view_open_or_none(struct client *client, const struct trust *trust, const char *job,
@@ -91,18 +90,17 @@ struct walk { // over some of the names that are asked for, or over all jobs
 // Visits the names before `job` as jobs that are not there; NULL: all that are left.
 static int skip_to(struct walk *walk, const char *job)
 {
-    int status = COMMAND_DONE;
-    for (; status == COMMAND_DONE && walk->next < walk->end; walk->next++) {
+    for (; walk->next < walk->end; walk->next++) {
         struct job_view none = {0};
         const char *name = walk->names->list[walk->next];
         if (job && strcmp(name, job) == 0)
             return COMMAND_DONE;
         snprintf(none.job, sizeof none.job, "%s", name);
-        status = walk->visit(walk->context, &none);
+        RETURN_IF_ERROR(walk->visit(walk->context, &none));
     }
-    if (status == COMMAND_DONE && job)
-        status = print_failure("the agent shows %s, for which nobody asked; do not trust it", job);
-    return status;
+    if (job)
+        return print_failure("the agent shows %s, for which nobody asked; do not trust it", job);
+    return COMMAND_DONE;
 }
 
 static int take_next(struct walk *walk, const struct control_reply *reply)
@@ -145,10 +143,9 @@ int job_view_each_of(struct client *client, const struct trust *trust, const str
                      job_view_visit *visit, void *context)
 {
     struct walk walk = {.trust = trust, .names = names, .visit = visit, .context = context};
-    int status = COMMAND_DONE;
-    while (status == COMMAND_DONE && walk.next < names->count) {
+    while (walk.next < names->count) {
         walk.end = MIN_OF(names->count, walk.next + CONTROL_NAME_COUNT_MAX);
-        status = ask_for(client, &walk);
+        RETURN_IF_ERROR(ask_for(client, &walk));
     }
-    return status;
+    return COMMAND_DONE;
 }

@@ -42,14 +42,13 @@ static void request(struct joiner *joiner)
     struct public_key token_key;
     struct secret_key token_secret;
     struct join_request request = {.node_key = node.key, .is_chosen = joiner->options.is_chosen};
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     envelope_keypair(joiner->options.token->seed, &token_key, &token_secret);
     memcpy(request.name, joiner->options.name, strlen(joiner->options.name) + 1);
     join_request_sign(&request, stream_hash(&joiner->stream), &token_secret, &node.secret);
     join_request_encode(&request, &body);
     int outcome = stream_send(&joiner->stream, JOIN_REQUEST, buffer_view(&body));
     assert(outcome == 0);
-    buffer_deinit(&body);
     sodium_memzero(&token_secret, sizeof token_secret);
     sodium_memzero(&node, sizeof node);
 }
@@ -68,18 +67,17 @@ static int answered(struct joiner *joiner, const struct public_key *remote)
 
 static int collect(struct joiner *joiner, struct bytes body)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
-    int outcome = message_list_decode(body, &arena, &list) ? JOINER_STRANGE : 0;
-    for (size_t i = 0; outcome == 0 && i < list.count; i++) {
+    if (message_list_decode(body, &arena, &list))
+        return JOINER_STRANGE;
+    for (size_t i = 0; i < list.count; i++) {
         if (list.items[i].size > LIMIT_RECORD_SIZE_MAX ||
             joiner->records.size + list.items[i].size > JOINER_BYTES_MAX)
-            outcome = JOINER_STRANGE;
-        else
-            parcel_add(&joiner->records, list.items[i]);
+            return JOINER_STRANGE;
+        parcel_add(&joiner->records, list.items[i]);
     }
-    arena_deinit(&arena);
-    return outcome;
+    return 0;
 }
 
 static int frame(struct joiner *joiner, uint8_t type, struct bytes body)

@@ -90,10 +90,8 @@ int keystore_create(const char *directory)
     static const char *const FILES[] = {KEYSTORE_ROOT_FILE, KEYSTORE_SPARE_FILE, KEYSTORE_OPERATOR_FILE,
                                         SEEN_FILE};
     for (size_t i = 0; i < COUNT_OF(FILES); i++) {
-        char *path = keystore_path(directory, FILES[i]);
-        bool is_there = access(path, F_OK) == 0;
-        free(path);
-        if (is_there)
+        AUTO_FREE char *path = keystore_path(directory, FILES[i]);
+        if (access(path, F_OK) == 0)
             return print_failure("%s holds keys already; choose another place with --keys", directory);
     }
     return keystore_prepare(directory);
@@ -189,9 +187,8 @@ static int open_seed(const char *path, const char *text, struct keystore_key *ke
         return COMMAND_DONE;
     if (!find_hex(text, "sealed", sealed, sizeof sealed))
         return print_failure("%s: not a key file of this version", path);
-    int status = passphrase_ask("the key", false, &passphrase);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(passphrase_ask("the key", false, &passphrase));
+    int status = COMMAND_DONE;
     if (!passphrase_open(passphrase, sealed, key->seed))
         status = print_failure("%s: the passphrase does not open it", path);
     passphrase_wipe(passphrase);
@@ -221,24 +218,22 @@ static int parse(const char *name, const struct keystore_text *file, struct keys
 
 int keystore_read(const char *path, struct keystore_text *ret_file, struct keystore_key *ret_key)
 {
-    int status = read_file(path, ret_file->text);
-    return status == COMMAND_DONE ? parse(path, ret_file, ret_key) : status;
+    RETURN_IF_ERROR(read_file(path, ret_file->text));
+    return parse(path, ret_file, ret_key);
 }
 
 int keystore_open(const char *name, const struct keystore_text *file, struct keystore_key *ret_key)
 {
-    struct keystore_key key;
-    int status = parse(name, file, &key);
-    if (status == COMMAND_DONE)
-        status = open_seed(name, file->text, &key);
+    CLEANUP(keystore_wipe) struct keystore_key key = {0};
+    RETURN_IF_ERROR(parse(name, file, &key));
+    RETURN_IF_ERROR(open_seed(name, file->text, &key));
     struct envelope_signer signer = keystore_signer(&key);
-    if (status == COMMAND_DONE && memcmp(&signer.key, &key.public_key, sizeof signer.key) != 0)
-        status = print_failure("%s: damaged: its two halves do not belong together", name);
+    bool matches = memcmp(&signer.key, &key.public_key, sizeof signer.key) == 0;
     sodium_memzero(&signer, sizeof signer);
-    if (status == COMMAND_DONE)
-        *ret_key = key;
-    keystore_wipe(&key);
-    return status;
+    if (!matches)
+        return print_failure("%s: damaged: its two halves do not belong together", name);
+    *ret_key = key;
+    return COMMAND_DONE;
 }
 
 int keystore_load(const char *path, struct keystore_key *ret_key)
@@ -255,33 +250,27 @@ int keystore_load(const char *path, struct keystore_key *ret_key)
 
 int keystore_load_seen(const char *directory, struct keystore_seen *ret_seen)
 {
-    char *path = keystore_path(directory, SEEN_FILE);
+    AUTO_FREE char *path = keystore_path(directory, SEEN_FILE);
     char text[KEYSTORE_FILE_ROOM] = "", number[24];
     struct keystore_seen seen = {0};
-    int status = COMMAND_DONE;
     if (access(path, F_OK) == 0) {
-        status = read_file(path, text);
-        if (status == COMMAND_DONE && (!find_hex(text, "fleet", seen.fleet.hash.b, HASH_SIZE) ||
-                                       !find_hex(text, "entry", seen.id.b, HASH_SIZE) ||
-                                       !find_value(text, "number", number, sizeof number)))
-            status = print_failure("%s: damaged; remove it to trust what the agent shows now", path);
-        else if (status == COMMAND_DONE)
-            seen.number = strtoull(number, NULL, 10);
+        RETURN_IF_ERROR(read_file(path, text));
+        if (!find_hex(text, "fleet", seen.fleet.hash.b, HASH_SIZE) ||
+            !find_hex(text, "entry", seen.id.b, HASH_SIZE) ||
+            !find_value(text, "number", number, sizeof number))
+            return print_failure("%s: damaged; remove it to trust what the agent shows now", path);
+        seen.number = strtoull(number, NULL, 10);
     }
-    free(path);
-    if (status == COMMAND_DONE)
-        *ret_seen = seen;
-    return status;
+    *ret_seen = seen;
+    return COMMAND_DONE;
 }
 
 int keystore_save_seen(const char *directory, const struct keystore_seen *seen)
 {
-    char *path = keystore_path(directory, SEEN_FILE);
+    AUTO_FREE char *path = keystore_path(directory, SEEN_FILE);
     char text[KEYSTORE_FILE_ROOM];
     snprintf(text, sizeof text, "fleet %s\nnumber %llu\nentry %s\n", print_hex(&seen->fleet, HASH_SIZE).text,
              (unsigned long long)seen->number, print_hex(&seen->id, HASH_SIZE).text);
     int error = write_file(path, text, true);
-    int status = error ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
-    free(path);
-    return status;
+    return error ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
 }

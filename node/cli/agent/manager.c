@@ -205,12 +205,10 @@ bool manager_has_package(const struct manager *manager)
 
 static bool has_words(const char *path, const char *words)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     (void)file_load(path, FILE_SIZE_MAX, &text);
     buffer_add_u8(&text, 0);
-    bool has = strstr((const char *)text.data, words) != NULL;
-    buffer_deinit(&text);
-    return has;
+    return strstr((const char *)text.data, words) != NULL;
 }
 
 bool manager_has_foreign_file(const struct manager *manager)
@@ -222,10 +220,8 @@ bool manager_serves(const struct manager *manager, const char *directory)
 {
     if (access(manager->file, F_OK) != 0)
         return manager_has_package(manager) && strcmp(directory, PLACE_SYSTEM_DIR) == 0;
-    char *words = print_new("--dir %s ", directory);
-    bool serves = has_words(manager->file, words);
-    free(words);
-    return serves;
+    AUTO_FREE char *words = print_new("--dir %s ", directory);
+    return has_words(manager->file, words);
 }
 
 bool manager_is_plain_path(const char *path)

@@ -77,7 +77,7 @@ static bool is_member(const struct newcomer *newcomer, struct bytes record, bool
 {
     struct envelope envelope;
     struct record_id id;
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct member_alive alive;
     if (envelope_parse(record, &envelope))
         return false;
@@ -85,9 +85,7 @@ static bool is_member(const struct newcomer *newcomer, struct bytes record, bool
     if (!node || node->is_revoked || node == newcomer->self)
         return false;
     *ret_forged = envelope_verify(&envelope, &newcomer->log.fleet, &node->key, &id) != 0;
-    bool is_well_formed = !*ret_forged && member_alive_decode(envelope.body, &arena, &alive) == 0;
-    arena_deinit(&arena);
-    return is_well_formed;
+    return !*ret_forged && member_alive_decode(envelope.body, &arena, &alive) == 0;
 }
 
 static int take_members(struct newcomer *newcomer, const struct newcomer_claim *claim, size_t record_count)

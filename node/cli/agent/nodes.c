@@ -65,24 +65,23 @@ int nodes_load(struct session *session)
     struct client *client = &session->client;
     const struct authority_log *log = &session->trust.log;
     struct control_reply reply;
-    struct buffer records = {0};
+    CLEANUP(buffer_deinit) struct buffer records = {0};
     directory_init(&session->directory);
     client_send(client, &(struct control_request){.kind = CONTROL_AUTHORITY,
                                                   .from_number = authority_log_get_head(log).number + 1});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply))
         if (is_about_nodes(reply.is.record))
             parcel_add(&records, reply.is.record);
-    int status = client_end(client);
-    if (status == COMMAND_DONE && !nodes_fill(buffer_view(&records), log, &session->directory))
-        status = print_failure("the agent shows records about nodes that are not genuine; do not trust it");
-    buffer_deinit(&records);
-    return status;
+    RETURN_IF_ERROR(client_end(client));
+    if (!nodes_fill(buffer_view(&records), log, &session->directory))
+        return print_failure("the agent shows records about nodes that are not genuine; do not trust it");
+    return COMMAND_DONE;
 }
 
 int nodes_open(const struct command_line *line, struct session *ret_session)
 {
-    int status = session_open_signing(line, ret_session);
-    return status == COMMAND_DONE ? nodes_load(ret_session) : status;
+    RETURN_IF_ERROR(session_open_signing(line, ret_session));
+    return nodes_load(ret_session);
 }
 
 static bool is_called(const struct node_id *id, const char *name, const char *text)
@@ -136,9 +135,7 @@ static int refuse_unknown(const struct directory *directory, const char *text)
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node)
 {
     struct node_id id = {{0}};
-    int status = find_id(session, text, &id);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(find_id(session, text, &id));
     *ret_node = directory_find(&session->directory, &id);
     return *ret_node ? COMMAND_DONE : refuse_unknown(&session->directory, text);
 }
@@ -160,12 +157,11 @@ int nodes_check_scope(const struct session *session, const struct labels *labels
     struct node_id operator_ = node_id_of(&signer->key.key);
     const struct permission_request request = {
         .action = SCOPE_INVITE, .labels = labels, .authority_number = signer->authority_number};
-    int status = sign_check(signer, SCOPE_INVITE, NULL, NULL);
-    if (status == COMMAND_DONE &&
-        permission_judge(&session->trust.log, &operator_, &request) != PERMISSION_GRANTED)
+    RETURN_IF_ERROR(sign_check(signer, SCOPE_INVITE, NULL, NULL));
+    if (permission_judge(&session->trust.log, &operator_, &request) != PERMISSION_GRANTED)
         return print_failure("operator %s may only invite and change machines with the labels of its scope",
                              signer->operator_->name);
-    return status;
+    return COMMAND_DONE;
 }
 
 struct node_record nodes_record(const struct session *session, const struct directory_node *node)
@@ -185,32 +181,28 @@ struct node_record nodes_record(const struct session *session, const struct dire
 struct record_id nodes_sign(const struct session *session, const struct node_record *record,
                             struct buffer *out)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     node_record_encode(record, &body);
-    const struct record_id id = envelope_sign(&session->signer.key, ENVELOPE_NODE, buffer_view(&body), out);
-    buffer_deinit(&body);
-    return id;
+    return envelope_sign(&session->signer.key, ENVELOPE_NODE, buffer_view(&body), out);
 }
 
 int nodes_expel(const struct session *session, const struct directory_node *node, bool is_purged,
                 struct buffer *out)
 {
     struct node_record record = nodes_record(session, node);
-    struct buffer kept = {0};
+    CLEANUP(buffer_deinit) struct buffer kept = {0};
     const struct tree *records = &session->directory.records;
     for (const struct directory_record *admission = tree_find_first(records); admission;
          admission = tree_find_after(records, &admission->id))
         if (admission->kind == ENVELOPE_ADMISSION && node_id_equal(&admission->signer, &node->id))
             buffer_add(&kept, admission->id.hash.b, AUTHORITY_KEPT_SIZE);
-    bool fits = kept.size <= (size_t)LIMIT_KEPT_COUNT_MAX * AUTHORITY_KEPT_SIZE;
+    if (kept.size > (size_t)LIMIT_KEPT_COUNT_MAX * AUTHORITY_KEPT_SIZE)
+        return print_failure("%s let in more than %d machines, too many for one record; the root can "
+                             "revoke its key",
+                             node->name, LIMIT_KEPT_COUNT_MAX);
     record.is_expelled = true;
     record.is_purged = is_purged;
     record.kept = buffer_view(&kept);
-    if (fits)
-        nodes_sign(session, &record, out);
-    buffer_deinit(&kept);
-    return fits ? COMMAND_DONE
-                : print_failure("%s let in more than %d machines, too many for one record; the root can "
-                                "revoke its key",
-                                node->name, LIMIT_KEPT_COUNT_MAX);
+    nodes_sign(session, &record, out);
+    return COMMAND_DONE;
 }

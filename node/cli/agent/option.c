@@ -53,10 +53,10 @@ int option_check_host(const char *where, const char *text)
 
 int option_find_host(const char *where, const char *text, uint16_t port, struct socket_lookup *ret_host)
 {
-    int status = option_check_host(where, text);
-    if (status == COMMAND_DONE && !socket_look_up(text, port, ret_host))
-        status = print_failure("%s %s: %s", where, text, ret_host->why);
-    return status;
+    RETURN_IF_ERROR(option_check_host(where, text));
+    if (!socket_look_up(text, port, ret_host))
+        return print_failure("%s %s: %s", where, text, ret_host->why);
+    return COMMAND_DONE;
 }
 
 int option_count(const struct command_line *line, const char *option, uint32_t most, uint32_t *ret_count)
@@ -98,8 +98,8 @@ int option_future(const struct command_line *line, const char *option, int64_t *
 {
     const char *text = command_line_find(line, option);
     const struct typed_time_context context = {zone_file_local().zone, clock_wall_ms(), TYPED_TIME_FUTURE};
-    int status = option_time(line, option, &context, ret_ms);
-    if (status == COMMAND_DONE && text && *ret_ms <= context.now_ms)
+    RETURN_IF_ERROR(option_time(line, option, &context, ret_ms));
+    if (text && *ret_ms <= context.now_ms)
         return print_usage("--%s %s: that time has passed", option, text);
-    return status;
+    return COMMAND_DONE;
 }

@@ -57,14 +57,12 @@ static int read_changes(const struct command_line *line, const struct session *s
     order->has_arguments = line->has_rest;
     order->arguments = line->rest;
     order->argument_count = line->rest_count;
-    int status = read_variables(line, room, order);
-    if (status != COMMAND_DONE || (!order->has_arguments && !order->variable_count))
-        return status;
+    RETURN_IF_ERROR(read_variables(line, room, order));
+    if (!order->has_arguments && !order->variable_count)
+        return COMMAND_DONE;
     memcpy(order->user, definition->user, sizeof order->user);
-    status = check_changes(line, order);
-    return status == COMMAND_DONE
-               ? sign_check(&session->signer, SCOPE_DEFINE, order->namespace_name, order->user)
-               : status;
+    RETURN_IF_ERROR(check_changes(line, order));
+    return sign_check(&session->signer, SCOPE_DEFINE, order->namespace_name, order->user);
 }
 
 static int check_node(const struct session *session, const struct directory_node *node)
@@ -105,11 +103,11 @@ static int check_alive(struct session *session, const struct directory_node *nod
     while (client_next(&session->client, CONTROL_REPLY_MEMBER, &reply))
         is_here |=
             node_id_equal(&reply.is.member.node, &node->id) && reply.is.member.state <= CONTROL_SUSPECT;
-    int status = client_end(&session->client);
-    if (status == COMMAND_DONE && !is_here)
+    RETURN_IF_ERROR(client_end(&session->client));
+    if (!is_here)
         return print_failure("--on %s: it is not alive, as seen from here; `katydid members` shows who is",
                              node->name);
-    return status;
+    return COMMAND_DONE;
 }
 
 // A pinned job needs no target, and without one the others can tell that its node was away.
@@ -117,25 +115,22 @@ static int read_target(const char *text, struct session *session, struct order_o
                        struct order *order)
 {
     const struct directory_node *node = NULL;
-    int status = nodes_load(session);
-    if (status == COMMAND_DONE)
-        status = nodes_find(session, text, &node);
-    if (status == COMMAND_DONE)
-        status = check_node(session, node);
-    if (status == COMMAND_DONE)
-        status = check_alive(session, node);
-    if (status == COMMAND_DONE && !session->view.signed_.definition.node[0]) {
+    RETURN_IF_ERROR(nodes_load(session));
+    RETURN_IF_ERROR(nodes_find(session, text, &node));
+    RETURN_IF_ERROR(check_node(session, node));
+    RETURN_IF_ERROR(check_alive(session, node));
+    if (!session->view.signed_.definition.node[0]) {
         room->target = node->id;
         order->targets = &room->target;
         order->target_count = 1;
     }
-    return status;
+    return COMMAND_DONE;
 }
 
 int order_options_read(const struct command_line *line, struct session *session, struct order_options *room,
                        struct order *order)
 {
     const char *node = command_line_find(line, "on");
-    int status = read_changes(line, session, room, order);
-    return status == COMMAND_DONE && node ? read_target(node, session, room, order) : status;
+    RETURN_IF_ERROR(read_changes(line, session, room, order));
+    return node ? read_target(node, session, room, order) : COMMAND_DONE;
 }

@@ -118,7 +118,7 @@ bool passphrase_seal(const char *passphrase, const uint8_t seed[32],
                      uint8_t ret_sealed[PASSPHRASE_SEALED_SIZE])
 {
     uint8_t random[16 + 24], key[32];
-    struct buffer sealed = {0};
+    CLEANUP(buffer_deinit) struct buffer sealed = {0};
     clock_entropy(random, sizeof random);
     if (!derive(passphrase, random, OPERATIONS, MEMORY_KIB, key))
         return false;
@@ -129,7 +129,6 @@ bool passphrase_seal(const char *passphrase, const uint8_t seed[32],
     crypto_aead_xchacha20poly1305_ietf_encrypt(ret_sealed + sealed.size, NULL, seed, 32, ret_sealed,
                                                sealed.size, NULL, random + 16, key);
     sodium_memzero(key, sizeof key);
-    buffer_deinit(&sealed);
     return true;
 }
 

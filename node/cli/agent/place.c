@@ -43,10 +43,8 @@ char *place_dir(const struct command_line *line)
 
 static bool has_node(const char *directory)
 {
-    char *path = print_new("%s/runner", directory);
-    bool is_there = access(path, F_OK) == 0;
-    free(path);
-    return is_there;
+    AUTO_FREE char *path = print_new("%s/runner", directory);
+    return access(path, F_OK) == 0;
 }
 
 char *place_agent(const struct command_line *line)

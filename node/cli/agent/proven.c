@@ -79,11 +79,10 @@ static void load(struct proven *proven, size_t count)
 struct proven *proven_open(const char *directory)
 {
     struct proven *proven = base_alloc(1, sizeof *proven);
-    char *path = keystore_path(directory, "proven");
+    AUTO_FREE char *path = keystore_path(directory, "proven");
     size_t count = 0;
     make_room(proven, 0);
     proven->file = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0600);
-    free(path);
     if (proven->file >= 0 && is_usable(proven->file, &count)) {
         load(proven, count);
     } else if (proven->file >= 0) {

@@ -7,15 +7,13 @@
 int session_open(const struct command_line *line, struct session *ret_session)
 {
     *ret_session = (struct session){0};
-    int status = client_open(line, &ret_session->client);
-    return status == COMMAND_DONE ? trust_open(line, &ret_session->client, &ret_session->trust) : status;
+    RETURN_IF_ERROR(client_open(line, &ret_session->client));
+    return trust_open(line, &ret_session->client, &ret_session->trust);
 }
 
 int session_open_signing(const struct command_line *line, struct session *ret_session)
 {
-    int status = session_open(line, ret_session);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(session_open(line, ret_session));
     ret_session->is_printing = command_line_has(line, "print-records");
     return sign_open(line, &ret_session->client, &ret_session->trust, &ret_session->signer);
 }
@@ -24,15 +22,13 @@ int session_open_job(const struct command_line *line, const char *action, struct
 {
     char name[NAME_JOB_ROOM];
     *ret_session = (struct session){0};
-    int status = job_view_name(command_line_argument(line, 0), name);
-    if (status == COMMAND_DONE)
-        status = action ? session_open_signing(line, ret_session) : session_open(line, ret_session);
-    if (status == COMMAND_DONE)
-        status = job_view_open(&ret_session->client, &ret_session->trust, name, &ret_session->view);
-    if (status == COMMAND_DONE && action)
-        status = sign_check(&ret_session->signer, action, ret_session->view.signed_.definition.namespace_name,
-                            NULL);
-    return status;
+    RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), name));
+    RETURN_IF_ERROR(action ? session_open_signing(line, ret_session) : session_open(line, ret_session));
+    RETURN_IF_ERROR(job_view_open(&ret_session->client, &ret_session->trust, name, &ret_session->view));
+    if (action)
+        RETURN_IF_ERROR(sign_check(&ret_session->signer, action,
+                                   ret_session->view.signed_.definition.namespace_name, NULL));
+    return COMMAND_DONE;
 }
 
 static void drop_records(struct session *session)

@@ -21,7 +21,8 @@ static int load_key(const struct command_line *line, const struct trust *trust, 
 {
     struct keystore_text file;
     const char *chosen = command_line_find(line, "operator");
-    char *path = chosen ? base_copy_text(chosen) : keystore_path(trust->keys, KEYSTORE_OPERATOR_FILE);
+    AUTO_FREE char *path =
+        chosen ? base_copy_text(chosen) : keystore_path(trust->keys, KEYSTORE_OPERATOR_FILE);
     int status;
     if (!chosen && access(path, F_OK))
         status = print_failure(
@@ -32,7 +33,6 @@ static int load_key(const struct command_line *line, const struct trust *trust, 
     else
         status = keystore_load(path, ret_key);
     sodium_memzero(&file, sizeof file);
-    free(path);
     return status;
 }
 
@@ -69,9 +69,7 @@ static int take_time(struct client *client, struct signer *signer)
 {
     struct control_reply reply;
     int64_t own_ms = clock_wall_ms();
-    int status = client_ask_self(client, &reply);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(client_ask_self(client, &reply));
     int64_t ahead_ms = reply.is.status.wall_ms - own_ms;
     if (llabs(ahead_ms) > LIMIT_STAMP_AHEAD_MS)
         return print_failure(
@@ -208,10 +206,9 @@ void sign_print(const struct bytes *records, size_t count)
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
         size_t room = sodium_base64_ENCODED_LEN(records[i].size, sodium_base64_VARIANT_ORIGINAL);
-        char *text = base_alloc(room, 1);
+        AUTO_FREE char *text = base_alloc(room, 1);
         sodium_bin2base64(text, room, records[i].data, records[i].size, sodium_base64_VARIANT_ORIGINAL);
         json_array_append_new(list, json_string(text));
-        free(text);
     }
     document_print(json_pack("{s:o}", "records", list));
 }

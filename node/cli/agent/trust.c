@@ -23,9 +23,8 @@ static int read_pin_in(const char *path, struct pin *ret_pin)
 
 int trust_read_pin(const char *directory, struct pin *ret_pin)
 {
-    char *path = keystore_path(directory, "runner");
+    AUTO_FREE char *path = keystore_path(directory, "runner");
     int error = read_pin_in(path, ret_pin);
-    free(path);
     return error == -EACCES && read_pin_in(directory, ret_pin) == 0 ? 0 : error; // the copy for guests
 }
 
@@ -82,9 +81,7 @@ static int compare_seen(const struct trust *trust)
     struct keystore_seen seen;
     if (!keystore_exists(trust->keys))
         return COMMAND_DONE;
-    int status = keystore_load_seen(trust->keys, &seen);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(keystore_load_seen(trust->keys, &seen));
     bool is_new = hash_is_zero(&seen.fleet.hash);
     if (!is_new && !hash_equal(&seen.fleet.hash, &trust->log.fleet.hash))
         return print_failure("the keys in %s are of another fleet; name the right ones with --keys",
@@ -104,16 +101,14 @@ int trust_open(const struct command_line *line, struct client *client, struct tr
 {
     struct pin pin;
     *ret_trust = (struct trust){0};
-    int status = trust_load_pin(client->directory, &pin);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(trust_load_pin(client->directory, &pin));
     ret_trust->node = node_id_of(&pin.node_key);
     ret_trust->keys = place_keys(line, &pin.fleet);
     ret_trust->proven = proven_open(ret_trust->keys);
-    status = fetch_log(client, &pin, ret_trust);
-    if (status == COMMAND_DONE && ret_trust->log.has_fork)
+    RETURN_IF_ERROR(fetch_log(client, &pin, ret_trust));
+    if (ret_trust->log.has_fork)
         print_notice("the root key signed two different entries with one number: find out who has it");
-    return status == COMMAND_DONE ? compare_seen(ret_trust) : status;
+    return compare_seen(ret_trust);
 }
 
 void trust_close(struct trust *trust)
@@ -189,9 +184,7 @@ int trust_open_definition(const struct trust *trust, const char *job, struct byt
 {
     struct verified record;
     *ret = (struct trust_definition){0};
-    int status = verify(trust, job, envelope, ENVELOPE_DEFINITION, &record);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(verify(trust, job, envelope, ENVELOPE_DEFINITION, &record));
     ret->id = record.id;
     ret->body = record.envelope.body;
     if (definition_decode(record.envelope.body, &ret->arena, &ret->definition)) {
@@ -207,7 +200,7 @@ int trust_open_definition(const struct trust *trust, const char *job, struct byt
         .stamp = definition->stamp,
         .authority_number = definition->authority_number,
     };
-    status = judge(trust, &record, definition->name, &request, &ret->permission);
+    int status = judge(trust, &record, definition->name, &request, &ret->permission);
     ret->signer = signer_name(trust, &record.envelope.signer);
     ret->signer_id = record.envelope.signer;
     if (status != COMMAND_DONE)
@@ -227,9 +220,7 @@ int trust_open_pause(const struct trust *trust, const char *job, struct bytes en
     struct verified record;
     enum permission permission;
     *ret = (struct trust_pause){0};
-    int status = verify(trust, job, envelope, ENVELOPE_PAUSE, &record);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(verify(trust, job, envelope, ENVELOPE_PAUSE, &record));
     ret->id = record.id;
     if (pause_decode(record.envelope.body, &ret->arena, &ret->pause)) {
         arena_deinit(&ret->arena);
@@ -242,7 +233,7 @@ int trust_open_pause(const struct trust *trust, const char *job, struct bytes en
         .stamp = ret->pause.stamp,
         .authority_number = ret->pause.authority_number,
     };
-    status = judge(trust, &record, ret->pause.name, &request, &permission);
+    int status = judge(trust, &record, ret->pause.name, &request, &permission);
     ret->signer = signer_name(trust, &record.envelope.signer);
     if (status != COMMAND_DONE)
         trust_close_pause(ret);

@@ -35,14 +35,13 @@ static int read_job(const struct command_line *line, const char *zone, struct ar
     struct job_file_node *map = job_file_map(arena);
     char name[NAME_JOB_ROOM];
     *job = (struct job_schema_job){0};
-    int status = job_view_name(command_line_argument(line, 0), name);
-    if (status == COMMAND_DONE && !name_split_job(name, job->definition.namespace_name, job->definition.name))
-        status = COMMAND_USAGE;
-    if (status == COMMAND_DONE)
-        status = add_options_read(line, NULL, arena, map);
-    if (status == COMMAND_DONE && !job_schema_read(map, &context, arena, job, &error))
-        status = add_options_refuse(&error);
-    return status;
+    RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), name));
+    if (!name_split_job(name, job->definition.namespace_name, job->definition.name))
+        return COMMAND_USAGE;
+    RETURN_IF_ERROR(add_options_read(line, NULL, arena, map));
+    if (!job_schema_read(map, &context, arena, job, &error))
+        return add_options_refuse(&error);
+    return COMMAND_DONE;
 }
 
 // The word in `text` that smells of a secret; NULL when there is none.
@@ -132,24 +131,23 @@ static int put_job(const struct command_line *line, struct session *session, str
     const char *name = name_short_job(session->view.job);
     job_change_begin(&job->definition, session->view.dead_life + 1, sign_stamp(&session->signer));
     struct record_id id = sign_definition(&session->signer, &job->definition, session_add(session));
-    int status = session_put(session);
-    if (status == COMMAND_DONE && command_line_has(line, "json"))
+    RETURN_IF_ERROR(session_put(session));
+    if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:o, s:o, s:o}", "name", name, "life",
                                  document_number(job->definition.life), "record",
                                  document_hex(&id, sizeof id), "next", next_document(preview)));
-    else if (status == COMMAND_DONE)
+    else
         print_added(line, job, preview, name);
-    return status;
+    return COMMAND_DONE;
 }
 
 // A job that cannot run is taken all the same: its node or its script may come later. But it is said.
 static void tell_prospects(const struct command_line *line, struct session *session,
                            const struct definition *definition, const char *name)
 {
-    struct prospect prospect = {0};
+    CLEANUP(prospect_deinit) struct prospect prospect = {0};
     size_t node_count = prospect_tell(&prospect, session, definition);
     prospect_tell_others(&prospect, session, definition);
-    prospect_deinit(&prospect);
     if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE && !command_line_has(line, "json"))
         print_line("note  if the network splits, each side runs it; not so with --node");
     session_notice_problem(session, name);
@@ -158,49 +156,35 @@ static void tell_prospects(const struct command_line *line, struct session *sess
 static int add_to_fleet(const struct command_line *line, struct job_schema_job *job,
                         const struct preview *preview)
 {
-    struct session session;
+    CLEANUP(session_close) struct session session = {0};
     char name[NAME_JOB_ROOM];
     const struct definition *definition = &job->definition;
     name_join_job(definition->namespace_name, definition->name, name);
-    int status = session_open_signing(line, &session);
-    if (status == COMMAND_DONE)
-        status = sign_check(&session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user);
-    if (status == COMMAND_DONE)
-        status = session_find_job(&session, name);
-    if (status == COMMAND_DONE && session.view.row)
-        status = print_failure(
+    RETURN_IF_ERROR(session_open_signing(line, &session));
+    RETURN_IF_ERROR(sign_check(&session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
+    RETURN_IF_ERROR(session_find_job(&session, name));
+    if (session.view.row)
+        return print_failure(
             "job %s exists already; change it with `katydid set %s`, `katydid edit` or `katydid apply`",
             name_short_job(name), name_short_job(name));
-    if (status == COMMAND_DONE)
-        status = cycle_check(&session, definition);
-    if (status == COMMAND_DONE)
-        status = demand_check(&session, definition);
-    if (status == COMMAND_DONE)
-        status = put_job(line, &session, job, preview);
-    if (status == COMMAND_DONE)
-        tell_prospects(line, &session, definition, name);
-    session_close(&session);
-    return status;
+    RETURN_IF_ERROR(cycle_check(&session, definition));
+    RETURN_IF_ERROR(demand_check(&session, definition));
+    RETURN_IF_ERROR(put_job(line, &session, job, preview));
+    tell_prospects(line, &session, definition, name);
+    return COMMAND_DONE;
 }
 
 int commands_add(const struct command_line *line)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct job_schema_job job;
     const struct zone_file zone = zone_file_local();
-    struct preview preview = {0};
+    CLEANUP(preview_close) struct preview preview = {0};
     struct preview_error error;
-    int status = read_job(line, zone.name, &arena, &job);
-    if (status == COMMAND_DONE &&
-        preview_open_definition(&job.definition, job_time_zone_name(&job.definition), &preview, &error))
-        status = print_failure("%s", error.error.text);
-    if (status == COMMAND_DONE)
-        status = check_future(&preview, &job.definition);
-    if (status == COMMAND_DONE) {
-        warn_secrets(&job.definition);
-        status = add_to_fleet(line, &job, &preview);
-    }
-    preview_close(&preview);
-    arena_deinit(&arena);
-    return status;
+    RETURN_IF_ERROR(read_job(line, zone.name, &arena, &job));
+    if (preview_open_definition(&job.definition, job_time_zone_name(&job.definition), &preview, &error))
+        return print_failure("%s", error.error.text);
+    RETURN_IF_ERROR(check_future(&preview, &job.definition));
+    warn_secrets(&job.definition);
+    return add_to_fleet(line, &job, &preview);
 }

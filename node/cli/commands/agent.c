@@ -24,6 +24,12 @@ struct words {
     char resources[RESOURCES_COUNT_MAX][RESOURCES_NAME_ROOM + RESOURCES_TEXT_ROOM];
 };
 
+static void add_option(struct words *words, const char *option, const char *value)
+{
+    words->items[words->count++] = option;
+    words->items[words->count++] = value;
+}
+
 static int add_listen(const struct command_line *line, struct words *words)
 {
     const char *text;
@@ -34,8 +40,7 @@ static int add_listen(const struct command_line *line, struct words *words)
         if (!address_parse(text, OPTION_PORT_DEFAULT, &address))
             return print_usage("--listen %s: write a numeric address and a port, like 0.0.0.0:%d or [::]:%d",
                                text, OPTION_PORT_DEFAULT, OPTION_PORT_DEFAULT);
-        words->items[words->count++] = "--listen";
-        words->items[words->count++] = text;
+        add_option(words, "--listen", text);
     }
     return COMMAND_DONE;
 }
@@ -50,15 +55,13 @@ static int add_http(const struct command_line *line, struct words *words)
         return print_usage(
             "--http %.60s: write a port, like %d, or a numeric address with one, like 0.0.0.0:%d", text,
             GATE_PORT_DEFAULT, GATE_PORT_DEFAULT);
-    words->items[words->count++] = "--http";
-    words->items[words->count++] = text;
+    add_option(words, "--http", text);
     for (size_t i = 0; (text = command_line_find_nth(line, "http-name", i)); i++) {
         if (i == GATE_NAME_COUNT_MAX)
             return print_usage("--http-name: at most %d names", GATE_NAME_COUNT_MAX);
         if (!text[0] || strpbrk(text, ":/ "))
             return print_usage("--http-name %.60s: write a host name alone, like nas.lan", text);
-        words->items[words->count++] = "--http-name";
-        words->items[words->count++] = text;
+        add_option(words, "--http-name", text);
     }
     return COMMAND_DONE;
 }
@@ -88,15 +91,14 @@ static int add_capacity(const struct command_line *line, struct words *words)
 {
     struct resources_item items[RESOURCES_COUNT_MAX + 4];
     size_t count = 0;
-    int status = read_capacity(line, items, &count);
-    for (size_t i = 0; status == COMMAND_DONE && i < count; i++) {
+    RETURN_IF_ERROR(read_capacity(line, items, &count));
+    for (size_t i = 0; i < count; i++) {
         char amount[RESOURCES_TEXT_ROOM];
         resources_print(&items[i], false, amount);
         snprintf(words->resources[i], sizeof words->resources[i], "%.15s=%s", items[i].name, amount);
-        words->items[words->count++] = "--resource";
-        words->items[words->count++] = words->resources[i];
+        add_option(words, "--resource", words->resources[i]);
     }
-    return status;
+    return COMMAND_DONE;
 }
 
 static int add_discipline(const struct command_line *line, struct words *words)
@@ -105,10 +107,8 @@ static int add_discipline(const struct command_line *line, struct words *words)
     const char *text = command_line_find(line, "queue"), *why = text ? discipline_parse(text, &choice) : NULL;
     if (why)
         return print_usage("--queue %.60s: %s", text, why);
-    if (text) {
-        words->items[words->count++] = "--queue";
-        words->items[words->count++] = text;
-    }
+    if (text)
+        add_option(words, "--queue", text);
     return COMMAND_DONE;
 }
 
@@ -116,17 +116,16 @@ static int read_places(const struct command_line *line, const char *option,
                        const char *places[LIMIT_ADDRESS_COUNT_MAX], size_t *ret_count)
 {
     const char *text;
-    int status = COMMAND_DONE;
-    for (size_t i = 0; status == COMMAND_DONE && (text = command_line_find_nth(line, option, i)); i++) {
+    for (size_t i = 0; (text = command_line_find_nth(line, option, i)); i++) {
         char where[32];
         snprintf(where, sizeof where, "--%s", option);
         if (i == LIMIT_ADDRESS_COUNT_MAX)
             return print_usage("%s: at most %d addresses", where, LIMIT_ADDRESS_COUNT_MAX);
-        status = option_check_host(where, text);
+        RETURN_IF_ERROR(option_check_host(where, text));
         places[i] = text;
         *ret_count = i + 1;
     }
-    return status;
+    return COMMAND_DONE;
 }
 
 static int read_metered(const struct command_line *line, struct sensors_machine *machine)
@@ -152,36 +151,26 @@ static int read_group(const struct command_line *line, struct words *words, stru
                            name);
     options->has_guests = true;
     options->guests = group->gr_gid;
-    words->items[words->count++] = "--guests";
-    words->items[words->count++] = "yes";
+    add_option(words, "--guests", "yes");
     return COMMAND_DONE;
 }
 
 static int read_options(const struct command_line *line, struct words *words, struct runner_options *options)
 {
     struct places_wish *places = &options->places;
-    int status = add_listen(line, words);
-    if (status == COMMAND_DONE)
-        status = add_http(line, words);
-    if (status == COMMAND_DONE)
-        status = add_capacity(line, words);
-    if (status == COMMAND_DONE)
-        status = add_discipline(line, words);
-    if (status == COMMAND_DONE)
-        status = read_places(line, "advertise", places->advertise, &places->advertise_count);
-    if (status == COMMAND_DONE)
-        status = read_places(line, "seed", places->seeds, &places->seed_count);
-    if (status == COMMAND_DONE)
-        status = read_metered(line, &options->machine);
-    if (status == COMMAND_DONE)
-        status = read_group(line, words, options);
-    if (command_line_has(line, "no-beacon")) {
-        words->items[words->count++] = "--beacon";
-        words->items[words->count++] = "no";
-    }
+    RETURN_IF_ERROR(add_listen(line, words));
+    RETURN_IF_ERROR(add_http(line, words));
+    RETURN_IF_ERROR(add_capacity(line, words));
+    RETURN_IF_ERROR(add_discipline(line, words));
+    RETURN_IF_ERROR(read_places(line, "advertise", places->advertise, &places->advertise_count));
+    RETURN_IF_ERROR(read_places(line, "seed", places->seeds, &places->seed_count));
+    RETURN_IF_ERROR(read_metered(line, &options->machine));
+    RETURN_IF_ERROR(read_group(line, words, options));
+    if (command_line_has(line, "no-beacon"))
+        add_option(words, "--beacon", "no");
     options->arguments = words->items;
     options->argument_count = words->count;
-    return status;
+    return COMMAND_DONE;
 }
 
 int agent_check_options(const struct command_line *line)
@@ -192,14 +181,11 @@ int agent_check_options(const struct command_line *line)
 int commands_agent(const struct command_line *line)
 {
     struct words words = {0};
-    char *directory = place_dir(line);
+    AUTO_FREE char *directory = place_dir(line);
     struct runner_options options = {.directory = directory,
                                      .policy_file = command_line_find(line, "policy"),
                                      .build = KATYDID_VERSION,
                                      .store_version = schema_version()};
-    int status = read_options(line, &words, &options);
-    if (status == COMMAND_DONE)
-        status = runner_main(&options);
-    free(directory);
-    return status;
+    RETURN_IF_ERROR(read_options(line, &words, &options));
+    return runner_main(&options);
 }

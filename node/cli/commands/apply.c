@@ -136,9 +136,7 @@ static int plan_job(void *context, const struct job_view *view)
     const struct definition *definition = &job->definition;
     const struct definition *base = view->row ? &view->signed_.definition : NULL;
     job_change_keep_anchors(job, base);
-    int status = check_replaced(plan, view);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(check_replaced(plan, view));
     // What does not run any more because of its signer is signed anew; so is what somebody who has looked at
     // it prefers to its conflicts.
     bool is_same = base && !(plan->replaces && view->row->conflict_count) &&
@@ -149,10 +147,10 @@ static int plan_job(void *context, const struct job_view *view)
     step->wanted = job;
     if (is_same)
         return COMMAND_DONE;
-    status = sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user);
-    if (status == COMMAND_DONE)
-        draft_step(&plan->session, step, view);
-    return status;
+    RETURN_IF_ERROR(
+        sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
+    draft_step(&plan->session, step, view);
+    return COMMAND_DONE;
 }
 
 static int plan_jobs(struct plan *plan)
@@ -186,10 +184,9 @@ static int plan_removal(void *context, const struct job_view *view)
     if (!job_set_has_namespace(&plan->set, definition->namespace_name) ||
         job_set_has_job(&plan->set, definition->namespace_name, definition->name))
         return COMMAND_DONE;
-    int status = sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL);
-    if (status == COMMAND_DONE)
-        draft_removal(&plan->session, add_step(plan, STEP_PRUNED, view->job), definition);
-    return status;
+    RETURN_IF_ERROR(sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL));
+    draft_removal(&plan->session, add_step(plan, STEP_PRUNED, view->job), definition);
+    return COMMAND_DONE;
 }
 
 // What a job does and when, whatever it is called.
@@ -247,7 +244,7 @@ static int notice_renamed(void *context, const struct job_view *view)
 // No job of the files may come after itself, with the table as it will be.
 static int check_circles(struct plan *plan)
 {
-    struct cycle cycle = {0};
+    CLEANUP(cycle_deinit) struct cycle cycle = {0};
     char circle[CYCLE_TEXT_ROOM];
     bool has_upstream = false;
     for (size_t i = 0; i < plan->set.job_count; i++)
@@ -265,35 +262,31 @@ static int check_circles(struct plan *plan)
             status = cycle_refuse(plan->steps[i].job, circle);
         else if (plan->steps[i].kind == STEP_ADDED || plan->steps[i].kind == STEP_CHANGED)
             cycle_notice_missing(&cycle, plan->steps[i].job);
-    cycle_deinit(&cycle);
     return status;
 }
 
 static int check_nodes(struct plan *plan)
 {
-    struct prospect prospect = {0};
-    int status = COMMAND_DONE;
-    for (size_t i = 0; status == COMMAND_DONE && i < plan->count; i++) {
+    CLEANUP(prospect_deinit) struct prospect prospect = {0};
+    for (size_t i = 0; i < plan->count; i++) {
         if (plan->steps[i].kind != STEP_ADDED && plan->steps[i].kind != STEP_CHANGED)
             continue;
         const struct definition *definition = &plan->steps[i].wanted->definition;
-        status = demand_check_among(&plan->session, definition, &prospect.nodes);
-        if (status == COMMAND_DONE)
-            prospect_tell(&prospect, &plan->session, definition);
+        RETURN_IF_ERROR(demand_check_among(&plan->session, definition, &prospect.nodes));
+        prospect_tell(&prospect, &plan->session, definition);
     }
-    prospect_deinit(&prospect);
-    return status;
+    return COMMAND_DONE;
 }
 
 static int make_plan(const struct command_line *line, struct plan *plan)
 {
     struct session *session = &plan->session;
-    int status = plan_jobs(plan);
-    if (status == COMMAND_DONE && command_line_has(line, "prune"))
-        status = job_view_each(&session->client, &session->trust, plan_removal, plan);
-    else if (status == COMMAND_DONE && plan->totals[STEP_ADDED])
-        status = job_view_each(&session->client, &session->trust, notice_renamed, plan);
-    return status;
+    RETURN_IF_ERROR(plan_jobs(plan));
+    if (command_line_has(line, "prune"))
+        RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, plan_removal, plan));
+    else if (plan->totals[STEP_ADDED])
+        RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, notice_renamed, plan));
+    return COMMAND_DONE;
 }
 
 // ---- showing and doing ----
@@ -312,22 +305,19 @@ static void print_step(const struct step *step)
 // Of what is added all lines are new, with all that was left to defaults.
 static json_t *diff_document(const struct plan *plan)
 {
-    char *text = NULL;
+    AUTO_FREE char *text = NULL;
     size_t size = 0;
     FILE *out = open_memstream(&text, &size);
     for (const struct step *step = plan->steps; out && step < plan->steps + plan->count; step++) {
-        struct buffer added = {0};
+        CLEANUP(buffer_deinit) struct buffer added = {0};
         if (step->kind == STEP_ADDED)
             job_yaml_print(&step->wanted->definition, name_short_job(step->job), &added);
         if (step->kind == STEP_ADDED || step->kind == STEP_CHANGED)
             diff_print(buffer_view(&step->before), buffer_view(added.size ? &added : &step->after), out);
-        buffer_deinit(&added);
     }
     if (out)
         fclose(out);
-    json_t *document = document_bytes(bytes_of(text, size));
-    free(text);
-    return document;
+    return document_bytes(bytes_of(text, size));
 }
 
 static json_t *dry_document(const struct plan *plan)
@@ -340,7 +330,7 @@ static json_t *dry_document(const struct plan *plan)
 // `why_not`: why nothing of it was done; "" when it was.
 static void print_plan(const struct command_line *line, const struct plan *plan, const char *why_not)
 {
-    json_t *document = json_object();
+    json_auto_t *document = json_object();
     json_t *lists[COUNT_OF(STEP_WORDS)];
     bool is_json = command_line_has(line, "json");
     for (size_t i = 0; i < COUNT_OF(STEP_WORDS); i++)
@@ -361,7 +351,6 @@ static void print_plan(const struct command_line *line, const struct plan *plan,
         print_line("%zu added, %zu changed, %zu unchanged, %zu pruned%s%s", plan->totals[STEP_ADDED],
                    plan->totals[STEP_CHANGED], plan->totals[STEP_UNCHANGED], plan->totals[STEP_PRUNED],
                    why_not[0] ? "; nothing was done: " : "", why_not);
-    json_decref(document);
 }
 
 // Most likely a year was mistyped, or the file is older than its times.
@@ -408,11 +397,10 @@ static int put_plan(struct plan *plan)
 
 static void notice_elsewhere(struct plan *plan)
 {
-    struct prospect prospect = {0};
+    CLEANUP(prospect_deinit) struct prospect prospect = {0};
     for (size_t i = 0; i < plan->count; i++)
         if (plan->steps[i].kind == STEP_ADDED || plan->steps[i].kind == STEP_CHANGED)
             prospect_tell_others(&prospect, &plan->session, &plan->steps[i].wanted->definition);
-    prospect_deinit(&prospect);
 }
 
 static int carry_out(const struct command_line *line, struct plan *plan)
@@ -443,34 +431,25 @@ static int read_files(const struct command_line *line, struct job_set *set)
     };
     if (user && !name_is_user(bytes_of_text(user)))
         return print_usage("--user `%.80s` is no name of a user", user);
-    int status = COMMAND_DONE;
-    for (size_t i = 0; i < line->argument_count && status == COMMAND_DONE; i++)
-        status = job_set_add_file(set, line->arguments[i], &context);
-    if (status == COMMAND_DONE)
-        job_set_warn_of_groups(set);
-    return status;
+    for (size_t i = 0; i < line->argument_count; i++)
+        RETURN_IF_ERROR(job_set_add_file(set, line->arguments[i], &context));
+    job_set_warn_of_groups(set);
+    return COMMAND_DONE;
 }
 
 int commands_apply(const struct command_line *line)
 {
-    struct plan plan = {.replaces = command_line_find(line, "replaces")};
+    CLEANUP(forget) struct plan plan = {.replaces = command_line_find(line, "replaces")};
     if (command_line_has(line, "print-records") && command_line_has(line, "dry-run"))
         return print_usage("--print-records signs, --dry-run does not; choose one");
     if (command_line_has(line, "yes") && !command_line_has(line, "prune"))
         return print_usage("--yes goes with --prune");
-    int status = read_files(line, &plan.set);
-    if (status == COMMAND_DONE && plan.replaces && plan.set.job_count != 1)
-        status = print_failure("one job is to be replaced, and the text holds %zu", plan.set.job_count);
-    if (status == COMMAND_DONE)
-        status = session_open_signing(line, &plan.session);
-    if (status == COMMAND_DONE)
-        status = make_plan(line, &plan);
-    if (status == COMMAND_DONE)
-        status = check_circles(&plan);
-    if (status == COMMAND_DONE)
-        status = check_nodes(&plan);
-    if (status == COMMAND_DONE)
-        status = carry_out(line, &plan);
-    forget(&plan);
-    return status;
+    RETURN_IF_ERROR(read_files(line, &plan.set));
+    if (plan.replaces && plan.set.job_count != 1)
+        return print_failure("one job is to be replaced, and the text holds %zu", plan.set.job_count);
+    RETURN_IF_ERROR(session_open_signing(line, &plan.session));
+    RETURN_IF_ERROR(make_plan(line, &plan));
+    RETURN_IF_ERROR(check_circles(&plan));
+    RETURN_IF_ERROR(check_nodes(&plan));
+    return carry_out(line, &plan);
 }

@@ -63,12 +63,11 @@ static bool add_id(struct ids *ids, const void *id, size_t size)
 static void add_head(struct backing *backing)
 {
     const struct trust *trust = &backing->session.trust;
-    struct buffer head = {0};
+    CLEANUP(buffer_deinit) struct buffer head = {0};
     buffer_add(&head, &trust->log.fleet, sizeof trust->log.fleet);
     buffer_add(&head, &trust->node, sizeof trust->node);
     buffer_add_u64(&head, (uint64_t)clock_wall_ms());
     archive_add(&backing->writer, ARCHIVE_HEAD, buffer_view(&head));
-    buffer_deinit(&head);
 }
 
 // As it lies there: one with a passphrase of its own keeps that.
@@ -77,7 +76,7 @@ static int add_key(struct backing *backing)
     const char *chosen = command_line_find(backing->line, "operator");
     struct keystore_text file;
     struct keystore_key key;
-    char *path =
+    AUTO_FREE char *path =
         chosen ? base_copy_text(chosen) : keystore_path(backing->session.trust.keys, KEYSTORE_OPERATOR_FILE);
     bool is_wanted = !command_line_has(backing->line, "no-key") && (chosen || access(path, F_OK) == 0);
     int status = is_wanted ? keystore_read(path, &file, &key) : COMMAND_DONE;
@@ -91,7 +90,6 @@ static int add_key(struct backing *backing)
         memcpy(backing->key_name, key.name, sizeof backing->key_name);
     }
     sodium_memzero(&file, sizeof file);
-    free(path);
     return status;
 }
 
@@ -138,19 +136,19 @@ static int add_table(struct backing *backing)
         else
             refusal = outcome;
     }
-    int status = client_end(client);
-    if (status == COMMAND_DONE && refusal)
+    RETURN_IF_ERROR(client_end(client));
+    if (refusal)
         return print_failure("the agent shows a record of a job that does not hold (%s); try again, or at "
                              "another node",
                              table_outcome_text(refusal));
-    return status;
+    return COMMAND_DONE;
 }
 
 // ---- history ----
 
 static void note_items(struct backing *backing, const struct envelope *envelope)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct row_list list;
     bool is_read = row_list_decode(envelope, &arena, &list) == 0;
     for (size_t i = 0; is_read && i < list.count; i++)
@@ -158,7 +156,6 @@ static void note_items(struct backing *backing, const struct envelope *envelope)
             (void)add_id(&backing->talkers, &list.results[i].run, sizeof(struct run_id));
         else if (list.kind == EVENT_ROW_SEGMENT)
             backing->segment_end = MAX_OF(backing->segment_end, list.segments[i].index + 1);
-    arena_deinit(&arena);
 }
 
 static int add_answer(struct backing *backing, const struct control_request *request)
@@ -198,39 +195,31 @@ static int add_output(struct backing *backing, const char *job, const struct has
 
 static int add_history(struct backing *backing)
 {
-    int status = COMMAND_DONE;
-    for (const struct table_job *job = NULL;
-         status == COMMAND_DONE && (job = table_next_job(&backing->table, job));) {
+    for (const struct table_job *job = NULL; (job = table_next_job(&backing->table, job));) {
         const struct table_job_key key = table_job_get_key(job);
         char name[NAME_JOB_ROOM];
         snprintf(name, sizeof name, "%s/%s", key.namespace_name, key.name);
         backing->talkers.count = 0;
-        status = add_answer(
-            backing, &(struct control_request){.kind = CONTROL_BACKUP, .job = name, .limit = DUE_COUNT_MAX});
-        for (size_t i = 0; status == COMMAND_DONE && i < backing->talkers.count; i++)
-            status = add_output(backing, name, &backing->talkers.items[i]);
+        RETURN_IF_ERROR(add_answer(
+            backing, &(struct control_request){.kind = CONTROL_BACKUP, .job = name, .limit = DUE_COUNT_MAX}));
+        for (size_t i = 0; i < backing->talkers.count; i++)
+            RETURN_IF_ERROR(add_output(backing, name, &backing->talkers.items[i]));
     }
-    return status;
+    return COMMAND_DONE;
 }
 
 // ---- the file ----
 
 static int write_all(struct backing *backing, FILE *file, const char *passphrase)
 {
-    int status = archive_begin(&backing->writer, file, passphrase);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(archive_begin(&backing->writer, file, passphrase));
     add_head(backing);
     add_authority(backing);
-    status = add_key(backing);
-    if (status == COMMAND_DONE)
-        status = add_members(backing);
-    if (status == COMMAND_DONE)
-        status = add_table(backing);
-    if (status == COMMAND_DONE && command_line_has(backing->line, "history"))
-        status = add_history(backing);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(add_key(backing));
+    RETURN_IF_ERROR(add_members(backing));
+    RETURN_IF_ERROR(add_table(backing));
+    if (command_line_has(backing->line, "history"))
+        RETURN_IF_ERROR(add_history(backing));
     archive_end(&backing->writer);
     if (fflush(file) != 0 || ferror(file))
         return print_failure("the backup cannot be written: %s", strerror(errno));
@@ -267,7 +256,7 @@ static int write_file(struct backing *backing, const char *path, const char *pas
 
 static void tell_keys(const struct backing *backing)
 {
-    char *root = keystore_path(backing->session.trust.keys, KEYSTORE_ROOT_FILE);
+    AUTO_FREE char *root = keystore_path(backing->session.trust.keys, KEYSTORE_ROOT_FILE);
     if (backing->key_name[0])
         print_notice("the key of operator %s is in it: who has file and passphrase can do all that %s can",
                      backing->key_name, backing->key_name);
@@ -277,7 +266,6 @@ static void tell_keys(const struct backing *backing)
         print_notice("root keys are never in it; %s is still on this machine: keep it elsewhere", root);
     else
         print_notice("root keys are never in it");
-    free(root);
 }
 
 static void tell(struct backing *backing)

@@ -133,10 +133,9 @@ static json_t *list_triggers(const struct definition *definition, const struct p
 
 static void print_where(const struct definition *definition)
 {
-    struct buffer words = {0};
+    CLEANUP(buffer_deinit) struct buffer words = {0};
     job_text_where(definition, &words);
     wrap_field("  where   ", "%s", (const char *)words.data);
-    buffer_deinit(&words);
 }
 
 static json_t *check_job(const struct definition *definition, bool is_json)
@@ -299,48 +298,40 @@ static json_t *check_clashes(const struct job_set *set, size_t most, bool is_jso
 // The files alone, as they would be in an empty fleet.
 static int refuse_circles(const struct job_set *set)
 {
-    struct cycle cycle = {0};
+    CLEANUP(cycle_deinit) struct cycle cycle = {0};
     char circle[CYCLE_TEXT_ROOM];
     const char *job;
     for (size_t i = 0; i < set->job_count; i++)
         cycle_add(&cycle, &set->jobs[i].definition);
-    int status = cycle_find_any(&cycle, &job, circle) ? cycle_refuse(job, circle) : COMMAND_DONE;
-    cycle_deinit(&cycle);
-    return status;
+    return cycle_find_any(&cycle, &job, circle) ? cycle_refuse(job, circle) : COMMAND_DONE;
 }
 
 static void check_all(const struct job_set *set, size_t most, bool is_json)
 {
-    json_t *jobs = json_array();
+    json_auto_t *jobs = json_array();
     for (size_t i = 0; i < set->job_count; i++) {
         json_array_append_new(jobs, check_job(&set->jobs[i].definition, is_json));
         if (!is_json)
             printf("\n");
     }
-    json_t *clashes = check_clashes(set, most, is_json);
+    json_auto_t *clashes = check_clashes(set, most, is_json);
     if (is_json)
         document_print(json_pack("{s:O, s:O}", "items", jobs, "clashes", clashes));
     else
-        print_line("%zu job%s, all fine%s", set->job_count, set->job_count == 1 ? "" : "s",
+        print_line("%s, all fine%s", print_count(set->job_count, "job").text,
                    json_array_size(clashes) ? " but for the clashes" : "");
-    json_decref(jobs);
-    json_decref(clashes);
 }
 
 int commands_check(const struct command_line *line)
 {
     const struct job_schema_context context = {.user = "nobody", .now_ms = clock_wall_ms()};
-    struct job_set set = {0};
+    CLEANUP(job_set_deinit) struct job_set set = {0};
     uint32_t most = CHECK_CLASH_DEFAULT;
-    int status = option_count(line, "clash", 1000000, &most);
-    for (size_t i = 0; status == COMMAND_DONE && i < line->argument_count; i++)
-        status = job_set_add_file(&set, line->arguments[i], &context);
-    if (status == COMMAND_DONE)
-        status = refuse_circles(&set);
-    if (status == COMMAND_DONE)
-        job_set_warn_of_groups(&set);
-    if (status == COMMAND_DONE)
-        check_all(&set, most, command_line_has(line, "json"));
-    job_set_deinit(&set);
-    return status;
+    RETURN_IF_ERROR(option_count(line, "clash", 1000000, &most));
+    for (size_t i = 0; i < line->argument_count; i++)
+        RETURN_IF_ERROR(job_set_add_file(&set, line->arguments[i], &context));
+    RETURN_IF_ERROR(refuse_circles(&set));
+    job_set_warn_of_groups(&set);
+    check_all(&set, most, command_line_has(line, "json"));
+    return COMMAND_DONE;
 }

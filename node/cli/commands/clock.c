@@ -58,12 +58,12 @@ static void print_clock(const struct control_status *status)
 static int show(const struct command_line *line, struct client *client)
 {
     struct control_reply reply;
-    int status = client_ask_self(client, &reply);
-    if (status == COMMAND_DONE && command_line_has(line, "json"))
+    RETURN_IF_ERROR(client_ask_self(client, &reply));
+    if (command_line_has(line, "json"))
         document_print(clock_document(&reply.is.status));
-    else if (status == COMMAND_DONE)
+    else
         print_clock(&reply.is.status);
-    return status; // problems of other kinds are the business of `status`
+    return COMMAND_DONE; // problems of other kinds are the business of `status`
 }
 
 static int trust(const struct command_line *line, struct client *client)
@@ -85,15 +85,12 @@ static int trust(const struct command_line *line, struct client *client)
 
 int commands_clock(const struct command_line *line)
 {
-    struct client client = {0};
+    CLEANUP(client_close) struct client client = {0};
     const char *action = command_line_argument(line, 0);
     if (action && strcmp(action, "trust") != 0)
         return print_usage("clock %s: write `katydid clock` or `katydid clock trust`", action);
     if (!action && command_line_has(line, "undo"))
         return print_usage("--undo goes with `clock trust`");
-    int status = client_open(line, &client);
-    if (status == COMMAND_DONE)
-        status = action ? trust(line, &client) : show(line, &client);
-    client_close(&client);
-    return status;
+    RETURN_IF_ERROR(client_open(line, &client));
+    return action ? trust(line, &client) : show(line, &client);
 }

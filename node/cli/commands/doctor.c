@@ -135,9 +135,8 @@ static int refuse(const struct command_line *line)
 static int visit(struct checkup *checkup, const struct command_line *line)
 {
     struct pin pin;
-    char *directory = place_agent(line);
+    AUTO_FREE char *directory = place_agent(line);
     bool is_open = checkup_open(checkup, directory), answers = false;
-    free(directory);
     if (!is_open && trust_read_pin(checkup->client.directory, &pin))
         return refuse(line);
     if (!is_open)
@@ -159,29 +158,26 @@ static int read_options(const struct command_line *line, struct checkup *checkup
     const char *typed = command_line_argument(line, 0);
     checkup->since_ms = checkup->now_ms - DAY_MS;
     checkup->job = typed ? job : NULL;
-    int status = option_time(line, "since", &context, &checkup->since_ms);
-    if (status == COMMAND_DONE && checkup->since_ms > checkup->now_ms)
+    RETURN_IF_ERROR(option_time(line, "since", &context, &checkup->since_ms));
+    if (checkup->since_ms > checkup->now_ms)
         return print_usage("--since must be in the past, such as 2h or \"yesterday 12:00\"");
-    return status == COMMAND_DONE && typed ? job_view_name(typed, job) : status;
+    return typed ? job_view_name(typed, job) : COMMAND_DONE;
 }
 
 int commands_doctor(const struct command_line *line)
 {
+    CLEANUP(checkup_close)
     struct checkup checkup = {.report.directory = command_line_find(line, "dir"),
                               .fleet = "this machine",
                               .zone = zone_file_local(),
                               .now_ms = clock_wall_ms()};
     char job[NAME_JOB_ROOM];
-    int status = read_options(line, &checkup, job);
-    if (status == COMMAND_DONE)
-        status = visit(&checkup, line);
-    if (status == COMMAND_DONE && command_line_has(line, "json"))
+    RETURN_IF_ERROR(read_options(line, &checkup, job));
+    RETURN_IF_ERROR(visit(&checkup, line));
+    if (command_line_has(line, "json"))
         report_print_document(&checkup.report, checkup.since_ms);
-    else if (status == COMMAND_DONE)
+    else
         report_print(&checkup.report, checkup.job ? name_short_job(job) : checkup.fleet,
                      checkup_time(&checkup, checkup.since_ms / 60000 * 60000).text);
-    if (status == COMMAND_DONE && report_count_needs(&checkup.report, NULL))
-        status = COMMAND_FAILED;
-    checkup_close(&checkup);
-    return status;
+    return report_count_needs(&checkup.report, NULL) ? COMMAND_FAILED : COMMAND_DONE;
 }

@@ -70,37 +70,34 @@ static int read_back(struct editing *editing)
 {
     const struct definition *base = &editing->view->signed_.definition;
     struct job_schema_context context = {.user_hint = "`user` is missing", .now_ms = clock_wall_ms()};
-    int status = job_set_add_file(&editing->set, editing->path, &context);
-    if (status == COMMAND_DONE &&
-        (editing->set.job_count != 1 || !job_set_has_job(&editing->set, base->namespace_name, base->name)))
+    RETURN_IF_ERROR(job_set_add_file(&editing->set, editing->path, &context));
+    if (editing->set.job_count != 1 || !job_set_has_job(&editing->set, base->namespace_name, base->name))
         return print_failure("%s: it must hold %s and no other job; a job cannot be renamed", editing->path,
                              name_short_job(editing->view->job));
-    return status;
+    return COMMAND_DONE;
 }
 
 // Somebody may have signed another version while the editor was open.
 static int check_base(struct editing *editing)
 {
-    struct job_view now = {0};
+    CLEANUP(job_view_close) struct job_view now = {0};
     int status = job_view_open(&editing->session->client, &editing->session->trust, editing->view->job, &now);
     if (status == COMMAND_DONE && !hash_equal(&now.signed_.id.hash, &editing->view->signed_.id.hash)) {
         status = print_failure(
             "%s was changed by %s meanwhile (version %llu); nothing was changed, your text is in %s",
             name_short_job(now.job), now.signed_.signer, (unsigned long long)now.signed_.definition.version,
             editing->path);
-        struct buffer theirs = {0};
+        CLEANUP(buffer_deinit) struct buffer theirs = {0};
         job_yaml_print(&now.signed_.definition, name_short_job(now.job), &theirs);
         diff_print(buffer_view(&editing->before), buffer_view(&theirs), stderr);
-        buffer_deinit(&theirs);
     }
-    job_view_close(&now);
     return status;
 }
 
 static void print_result(const struct editing *editing, const struct definition *definition, bool is_changed)
 {
     const char *name = name_short_job(editing->view->job);
-    struct buffer after = {0};
+    CLEANUP(buffer_deinit) struct buffer after = {0};
     job_yaml_print(definition, name, &after);
     if (editing->is_json) {
         document_print(json_pack("{s:s, s:o, s:b}", "name", name, "version",
@@ -111,7 +108,6 @@ static void print_result(const struct editing *editing, const struct definition 
     } else {
         print_line("unchanged %s", name);
     }
-    buffer_deinit(&after);
 }
 
 // What does not run any more because of its signer is signed anew.
@@ -128,35 +124,30 @@ static bool is_unchanged(const struct editing *editing, const struct definition 
 // The view is gone afterwards.
 static void tell_prospects(struct editing *editing, const struct definition *definition)
 {
-    struct prospect prospect = {0};
+    CLEANUP(prospect_deinit) struct prospect prospect = {0};
     char job[NAME_JOB_ROOM];
     memcpy(job, editing->view->job, sizeof job);
     prospect_tell(&prospect, editing->session, definition);
     prospect_tell_others(&prospect, editing->session, definition);
-    prospect_deinit(&prospect);
     session_notice_problem(editing->session, job);
 }
 
 static int sign_and_put(struct editing *editing, struct definition *definition)
 {
     struct signer *signer = &editing->session->signer;
-    int status = sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
     job_change_follow(definition, &editing->base, sign_stamp(signer));
     sign_definition(signer, definition, session_add(editing->session));
-    status = session_put(editing->session);
-    if (status == COMMAND_DONE) {
-        print_result(editing, definition, true);
-        tell_prospects(editing, definition);
-    }
-    return status;
+    RETURN_IF_ERROR(session_put(editing->session));
+    print_result(editing, definition, true);
+    tell_prospects(editing, definition);
+    return COMMAND_DONE;
 }
 
 static int check_fleet(struct session *session, const struct definition *definition)
 {
-    int status = cycle_check(session, definition);
-    return status == COMMAND_DONE ? demand_check(session, definition) : status;
+    RETURN_IF_ERROR(cycle_check(session, definition));
+    return demand_check(session, definition);
 }
 
 static int take_back(struct editing *editing)
@@ -171,9 +162,7 @@ static int take_back(struct editing *editing)
     job_change_keep_anchors(job, &editing->view->signed_.definition);
     if (is_unchanged(editing, &job->definition))
         return COMMAND_DONE;
-    status = check_base(editing);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(check_base(editing));
     status = check_fleet(editing->session, &job->definition);
     if (status != COMMAND_DONE)
         print_notice("your text is in %s", editing->path);
@@ -183,14 +172,11 @@ static int take_back(struct editing *editing)
 static int edit(const struct command_line *line, struct editing *editing)
 {
     (void)line;
-    int status = write_text(editing);
-    if (status == COMMAND_DONE)
-        status = run_editor(editing);
-    if (status == COMMAND_DONE)
-        status = take_back(editing);
-    if (status == COMMAND_DONE)
-        unlink(editing->path);
-    return status;
+    RETURN_IF_ERROR(write_text(editing));
+    RETURN_IF_ERROR(run_editor(editing));
+    RETURN_IF_ERROR(take_back(editing));
+    unlink(editing->path);
+    return COMMAND_DONE;
 }
 
 // A time that was mistyped must not take the place of one that works.
@@ -214,18 +200,17 @@ static int set(const struct command_line *line, struct editing *editing)
 {
     const struct definition *before = &editing->view->signed_.definition;
     struct job_schema_job job;
-    int status = set_options_read(line, before, &editing->set.arena, &job);
-    if (status != COMMAND_DONE || is_unchanged(editing, &job.definition))
-        return status;
-    status = check_future(&job.definition, before);
-    if (status == COMMAND_DONE)
-        status = check_fleet(editing->session, &job.definition);
-    return status == COMMAND_DONE ? sign_and_put(editing, &job.definition) : status;
+    RETURN_IF_ERROR(set_options_read(line, before, &editing->set.arena, &job));
+    if (is_unchanged(editing, &job.definition))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(check_future(&job.definition, before));
+    RETURN_IF_ERROR(check_fleet(editing->session, &job.definition));
+    return sign_and_put(editing, &job.definition);
 }
 
 static int change(const struct command_line *line, int (*how)(const struct command_line *, struct editing *))
 {
-    struct session session;
+    CLEANUP(session_close) struct session session = {0};
     struct editing editing = {
         .is_json = command_line_has(line, "json"), .session = &session, .view = &session.view};
     int status = session_open_job(line, SCOPE_DEFINE, &session);
@@ -236,7 +221,6 @@ static int change(const struct command_line *line, int (*how)(const struct comma
     }
     buffer_deinit(&editing.before);
     job_set_deinit(&editing.set);
-    session_close(&session);
     return status;
 }
 

@@ -30,18 +30,17 @@ static int read_name(const struct command_line *line, struct event_record *event
 
 static int read_expiry(const struct command_line *line, uint64_t *ret_ms)
 {
-    int status = option_duration(line, "expires", ret_ms);
-    if (status == COMMAND_DONE && (*ret_ms == 0 || *ret_ms > LIMIT_EVENT_MS_MAX))
+    RETURN_IF_ERROR(option_duration(line, "expires", ret_ms));
+    if (*ret_ms == 0 || *ret_ms > LIMIT_EVENT_MS_MAX)
         return print_usage("--expires %s: more than nothing and at most 24h",
                            command_line_find(line, "expires"));
-    return status;
+    return COMMAND_DONE;
 }
 
 static int read_data(const struct command_line *line, struct buffer *data)
 {
     const char *text = command_line_find(line, "data"), *path = command_line_find(line, "data-file");
     const char *dash = command_line_argument(line, 1);
-    int status = COMMAND_DONE;
     if (dash && strcmp(dash, "-") != 0)
         return print_usage("%s: write - for standard input, or --data TEXT", dash);
     if ((text != NULL) + (path != NULL) + (dash != NULL) > 1)
@@ -49,11 +48,11 @@ static int read_data(const struct command_line *line, struct buffer *data)
     if (text)
         buffer_add_text(data, text);
     else if (path || dash)
-        status = job_set_read_text(path ? path : dash, data);
-    if (status == COMMAND_DONE && data->size > LIMIT_EVENT_DATA_SIZE_MAX)
+        RETURN_IF_ERROR(job_set_read_text(path ? path : dash, data));
+    if (data->size > LIMIT_EVENT_DATA_SIZE_MAX)
         return print_failure("an event carries at most %d bytes; put more where the job can fetch it",
                              LIMIT_EVENT_DATA_SIZE_MAX);
-    return status;
+    return COMMAND_DONE;
 }
 
 static void print_done(const struct command_line *line, const struct event_record *event,
@@ -71,21 +70,16 @@ static void print_done(const struct command_line *line, const struct event_recor
 
 static int emit_signed(const struct command_line *line, struct event_record *event, uint64_t expires_ms)
 {
-    struct session session = {0};
-    int status = session_open_signing(line, &session);
-    if (status == COMMAND_DONE)
-        status = sign_check(&session.signer, SCOPE_TRIGGER, event->namespace_name, NULL);
-    if (status == COMMAND_DONE) {
-        clock_entropy(event->random, sizeof event->random);
-        event->stamp = sign_stamp(&session.signer);
-        event->expires_ms = stamp_wall_ms(event->stamp) + (int64_t)expires_ms;
-        struct record_id id = sign_event(&session.signer, event, session_add(&session));
-        status = session_put(&session);
-        if (status == COMMAND_DONE)
-            print_done(line, event, &id);
-    }
-    session_close(&session);
-    return status;
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(session_open_signing(line, &session));
+    RETURN_IF_ERROR(sign_check(&session.signer, SCOPE_TRIGGER, event->namespace_name, NULL));
+    clock_entropy(event->random, sizeof event->random);
+    event->stamp = sign_stamp(&session.signer);
+    event->expires_ms = stamp_wall_ms(event->stamp) + (int64_t)expires_ms;
+    struct record_id id = sign_event(&session.signer, event, session_add(&session));
+    RETURN_IF_ERROR(session_put(&session));
+    print_done(line, event, &id);
+    return COMMAND_DONE;
 }
 
 // ---- signed by this node ----
@@ -93,7 +87,7 @@ static int emit_signed(const struct command_line *line, struct event_record *eve
 static int emit_as_node(const struct command_line *line, const struct event_record *event,
                         uint64_t expires_ms)
 {
-    struct client client = {0};
+    CLEANUP(client_close) struct client client = {0};
     struct control_reply reply;
     char name[NAME_JOB_ROOM];
     name_join_job(event->namespace_name, event->name, name);
@@ -102,31 +96,23 @@ static int emit_as_node(const struct command_line *line, const struct event_reco
                                             .records = &event->data,
                                             .record_count = event->data.size ? 1 : 0,
                                             .at_ms = clock_wall_ms() + (int64_t)expires_ms};
-    int status = client_open(line, &client);
-    if (status == COMMAND_DONE)
-        status = client_ask(&client, &request, CONTROL_REPLY_PUT, &reply);
-    if (status == COMMAND_DONE && reply.is.put.outcome == CONTROL_PUT_REFUSED)
-        status = print_failure("refused: %s", reply.is.put.text);
-    else if (status == COMMAND_DONE)
-        print_done(line, event, &(struct record_id){reply.is.put.record});
-    client_close(&client);
-    return status;
+    RETURN_IF_ERROR(client_open(line, &client));
+    RETURN_IF_ERROR(client_ask(&client, &request, CONTROL_REPLY_PUT, &reply));
+    if (reply.is.put.outcome == CONTROL_PUT_REFUSED)
+        return print_failure("refused: %s", reply.is.put.text);
+    print_done(line, event, &(struct record_id){reply.is.put.record});
+    return COMMAND_DONE;
 }
 
 int commands_emit(const struct command_line *line)
 {
     struct event_record event = {0};
-    struct buffer data = {0};
+    CLEANUP(buffer_deinit) struct buffer data = {0};
     uint64_t expires_ms = EXPIRES_MS_DEFAULT;
-    int status = read_name(line, &event);
-    if (status == COMMAND_DONE)
-        status = read_expiry(line, &expires_ms);
-    if (status == COMMAND_DONE)
-        status = read_data(line, &data);
+    RETURN_IF_ERROR(read_name(line, &event));
+    RETURN_IF_ERROR(read_expiry(line, &expires_ms));
+    RETURN_IF_ERROR(read_data(line, &data));
     event.data = buffer_view(&data);
-    if (status == COMMAND_DONE)
-        status = command_line_has(line, "as-node") ? emit_as_node(line, &event, expires_ms)
-                                                   : emit_signed(line, &event, expires_ms);
-    buffer_deinit(&data);
-    return status;
+    return command_line_has(line, "as-node") ? emit_as_node(line, &event, expires_ms)
+                                             : emit_signed(line, &event, expires_ms);
 }

@@ -31,6 +31,11 @@ struct expelling {
     bool is_expelled, is_purged;
 };
 
+static void expelling_deinit(struct expelling *expelling)
+{
+    free(expelling->jobs);
+}
+
 static struct job *find(struct expelling *expelling, const char *name)
 {
     for (size_t i = 0; i < expelling->count; i++)
@@ -108,9 +113,7 @@ static void print_screen(const struct expelling *expelling)
 static int expel(const struct command_line *line, struct session *session)
 {
     const struct directory_node *node;
-    int status = nodes_find(session, command_line_argument(line, 0), &node);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(nodes_find(session, command_line_argument(line, 0), &node));
     bool is_purged = command_line_has(line, "purge");
     if (node->is_revoked && !is_purged)
         return print_failure("%s was expelled before", node->name);
@@ -118,33 +121,25 @@ static int expel(const struct command_line *line, struct session *session)
         return print_failure("%s is the node that this command speaks to: run it on another one, or `katydid "
                              "leave` here",
                              node->name);
-    struct expelling expelling = {.node = node->name, .is_purged = is_purged};
-    status = nodes_check_scope(session, &node->labels);
-    if (status == COMMAND_DONE && is_purged)
-        status = nodes_check_unique(&session->directory, command_line_argument(line, 0), node);
-    if (status == COMMAND_DONE)
-        status = job_view_each(&session->client, &session->trust, note, &expelling);
-    if (status == COMMAND_DONE)
-        status = nodes_expel(session, node, is_purged, session_add(session));
-    if (status == COMMAND_DONE)
-        status = session_put(session);
+    CLEANUP(expelling_deinit) struct expelling expelling = {.node = node->name, .is_purged = is_purged};
+    RETURN_IF_ERROR(nodes_check_scope(session, &node->labels));
+    if (is_purged)
+        RETURN_IF_ERROR(nodes_check_unique(&session->directory, command_line_argument(line, 0), node));
+    RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, note, &expelling));
+    RETURN_IF_ERROR(nodes_expel(session, node, is_purged, session_add(session)));
+    RETURN_IF_ERROR(session_put(session));
     expelling.is_expelled = true;
-    if (status == COMMAND_DONE)
-        status = wait_for_owners(session, &expelling);
-    if (status == COMMAND_DONE && command_line_has(line, "json"))
+    RETURN_IF_ERROR(wait_for_owners(session, &expelling));
+    if (command_line_has(line, "json"))
         print_document(&expelling);
-    else if (status == COMMAND_DONE)
+    else
         print_screen(&expelling);
-    free(expelling.jobs);
-    return status;
+    return COMMAND_DONE;
 }
 
 int commands_expel(const struct command_line *line)
 {
-    struct session session;
-    int status = nodes_open(line, &session);
-    if (status == COMMAND_DONE)
-        status = expel(line, &session);
-    session_close(&session);
-    return status;
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(nodes_open(line, &session));
+    return expel(line, &session);
 }

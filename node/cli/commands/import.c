@@ -47,7 +47,7 @@ static int take_file(struct task *task, const char *path)
     struct crontab_job_source source = task->source;
     enum crontab_place_kind place = crontab_place_of(path);
     const char *why = crontab_place_why_ignored(source.dialect, path);
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     if (why && !command_line_has(task->line, "enable-old")) {
         crontab_import_leave(&task->import, path, why);
         return COMMAND_DONE;
@@ -56,11 +56,9 @@ static int take_file(struct task *task, const char *path)
     source.is_installed = place != CRONTAB_PLACE_ELSEWHERE || strcmp(path, CRONTAB_PLACE_OWN) == 0;
     if (place == CRONTAB_PLACE_OF_PERSON)
         source.user = strrchr(path, '/') + 1;
-    int status = crontab_place_read(path, &text);
-    if (status == COMMAND_DONE)
-        crontab_import_text(&task->import, &source, buffer_view(&text));
-    buffer_deinit(&text);
-    return status;
+    RETURN_IF_ERROR(crontab_place_read(path, &text));
+    crontab_import_text(&task->import, &source, buffer_view(&text));
+    return COMMAND_DONE;
 }
 
 // The word for how often the programs of /etc/cron.daily and its like run; NULL: no such folder.
@@ -116,10 +114,9 @@ static int take_folder(struct task *task, const char *folder)
     if (count < 0)
         return print_failure("%s: %s", folder, strerror(errno));
     for (int i = 0; i < count; i++) {
-        char *path = print_new("%s/%s", folder, entries[i]->d_name);
+        AUTO_FREE char *path = print_new("%s/%s", folder, entries[i]->d_name);
         if (status == COMMAND_DONE)
             status = take_entry(task, path, part_expression(folder));
-        free(path);
         free(entries[i]);
     }
     free(entries);
@@ -218,14 +215,11 @@ static int take_path(struct task *task)
     if (!is_input && stat(task->path, &about) != 0)
         return print_failure("%s: %s", task->path, strerror(errno));
     bool is_folder = S_ISDIR(about.st_mode);
-    char *file = print_new("%s%s", task->path, is_folder ? "/file" : "");
+    AUTO_FREE char *file = print_new("%s%s", task->path, is_folder ? "/file" : "");
     enum crontab_place_kind place = crontab_place_of(file);
-    free(file);
     task->is_copy = is_input || (place == CRONTAB_PLACE_ELSEWHERE &&
                                  task->source.dialect->kind != CRONTAB_DIALECT_SUPERCRONIC);
-    int status = find_owner(task, place, is_folder);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(find_owner(task, place, is_folder));
     if (task->is_copy && task->switches)
         return print_usage("cron does not read %s, so a change there is none; name its own file, or say %s",
                            is_input ? "standard input" : task->path, original_of(task).text);
@@ -273,14 +267,13 @@ static void tell_of_old(const struct task *task)
 
 static void print_jobs(const struct command_line *line, const struct carried *result)
 {
-    struct buffer file = {0};
+    CLEANUP(buffer_deinit) struct buffer file = {0};
     if (command_line_has(line, "diff")) {
         print_lines(buffer_view(&result->map));
     } else {
         job_defaults_print_file(buffer_view(&result->yaml), &file);
         fwrite(file.data, 1, file.size, stdout);
     }
-    buffer_deinit(&file);
     fflush(stdout);
 }
 
@@ -329,11 +322,10 @@ static int print_crontab_result(struct task *task)
 static void find_own_name(const struct command_line *line, char ret_name[NAME_ROOM])
 {
     struct pin pin;
-    char *directory = place_agent(line);
+    AUTO_FREE char *directory = place_agent(line);
     option_host_name(ret_name);
     if (trust_read_pin(directory, &pin) == 0)
         memcpy(ret_name, pin.node_name, NAME_ROOM);
-    free(directory);
 }
 
 // As it was typed, unless that is another way to a place where cron looks, or to programs,
@@ -345,11 +337,10 @@ static void find_path(struct task *task)
     while (size > 1 && typed[size - 1] == '/')
         size--;
     snprintf(task->path, sizeof task->path, "%.*s", (int)size, typed ? typed : "");
-    char *real = strcmp(task->path, "-") != 0 ? realpath(task->path, NULL) : NULL;
+    AUTO_FREE char *real = strcmp(task->path, "-") != 0 ? realpath(task->path, NULL) : NULL;
     if (real && crontab_place_of(task->path) == CRONTAB_PLACE_ELSEWHERE &&
         (crontab_place_of(real) != CRONTAB_PLACE_ELSEWHERE || part_expression(real)))
         snprintf(task->path, sizeof task->path, "%s", real);
-    free(real);
 }
 
 static int find_dialect(struct task *task)
@@ -420,14 +411,11 @@ static int import_crontabs(struct task *task)
 {
     struct crontab_import *import = &task->import;
     find_path(task);
-    int status = find_dialect(task);
-    if (status == COMMAND_DONE)
-        status = find_zone(task, task->source.dialect->path != NULL);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(find_dialect(task));
+    RETURN_IF_ERROR(find_zone(task, task->source.dialect->path != NULL));
     task->source.session =
         crontab_job_read_session(task->source.dialect, task->source.machine->is_here, &import->result.arena);
-    status = take_sources(task);
+    int status = take_sources(task);
     if (status == COMMAND_DONE)
         status = !task->switches                               ? print_crontab_result(task)
                  : command_line_has(task->line, "disable-old") ? import_old_disable(task->line, import)
@@ -460,10 +448,8 @@ static int import_other_format(struct task *task, const char *format)
     const char *path = command_line_argument(task->line, 1), *user = command_line_find(task->line, "user");
     const struct unit_import units = {.user = user, .is_direct = command_line_has(task->line, "direct")};
     bool is_kubernetes = strcmp(format, "kubernetes") == 0; // a cluster uses UTC, not this machine's zone
-    int status =
-        is_kubernetes && !command_line_has(task->line, "zone") ? COMMAND_DONE : find_zone(task, true);
-    if (status != COMMAND_DONE)
-        return status;
+    if (!is_kubernetes || command_line_has(task->line, "zone"))
+        RETURN_IF_ERROR(find_zone(task, true));
     if (strcmp(format, "systemd") == 0)
         return finish_import(task, unit_import_timers(result, &units, path), "enabled timer");
     if (is_kubernetes && !path)

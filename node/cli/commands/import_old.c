@@ -113,7 +113,7 @@ static bool line_goes_off(const struct search *search, const char *path, size_t 
 // `search` NULL: the marks go. Adds the lines that changed to `count`.
 static int rewrite(const struct crontab_import_file *file, const struct search *search, size_t *count)
 {
-    struct buffer out = {0};
+    CLEANUP(buffer_deinit) struct buffer out = {0};
     struct bytes text = file->text;
     size_t mark = strlen(CRONTAB_OFF), changed = 0;
     for (size_t number = 1; text.size; number++) {
@@ -124,14 +124,13 @@ static int rewrite(const struct crontab_import_file *file, const struct search *
         buffer_add(&out, line.data + drops * mark, line.size - drops * mark);
         changed += adds || drops;
     }
-    int status = changed ? crontab_place_write(file->path, file->text, buffer_view(&out)) : COMMAND_DONE;
-    if (changed && status == COMMAND_DONE) {
+    if (changed) {
+        RETURN_IF_ERROR(crontab_place_write(file->path, file->text, buffer_view(&out)));
         print_line("%s: %zu line%s switched %s", file->path, changed, changed == 1 ? "" : "s",
                    search ? "off" : "on again");
         *count += changed;
     }
-    buffer_deinit(&out);
-    return status;
+    return COMMAND_DONE;
 }
 
 static int rewrite_all(const struct crontab_import *import, const struct search *search, size_t *count)
@@ -167,14 +166,12 @@ static int switch_off(const struct search *search)
 
 int import_old_disable(const struct command_line *line, const struct crontab_import *import)
 {
-    struct session session = {0};
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(session_open(line, &session));
     struct search search = {import, base_alloc(import->job_count + 1, sizeof *search.heirs)};
-    int status = session_open(line, &session);
-    if (status == COMMAND_DONE)
-        status = job_view_each(&session.client, &session.trust, look_at, &search);
+    int status = job_view_each(&session.client, &session.trust, look_at, &search);
     if (status == COMMAND_DONE)
         status = switch_off(&search);
-    session_close(&session);
     free(search.heirs);
     return status;
 }

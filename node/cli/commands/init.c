@@ -52,15 +52,13 @@ static void forget(struct making *making)
 static int read_options(const struct command_line *line, struct making *making)
 {
     option_host_name(making->node_name);
-    int status = option_name(line, "name", making->node_name);
+    RETURN_IF_ERROR(option_name(line, "name", making->node_name));
     memcpy(making->fleet_name, making->node_name, NAME_ROOM);
-    if (status == COMMAND_DONE)
-        status = option_name(line, "fleet", making->fleet_name);
-    if (status == COMMAND_DONE)
-        status = option_labels(line, &making->arena, &making->labels);
-    if (status == COMMAND_DONE && command_line_has(line, "passphrase"))
-        status = passphrase_ask("the key", true, &making->passphrase);
-    return status;
+    RETURN_IF_ERROR(option_name(line, "fleet", making->fleet_name));
+    RETURN_IF_ERROR(option_labels(line, &making->arena, &making->labels));
+    if (command_line_has(line, "passphrase"))
+        RETURN_IF_ERROR(passphrase_ask("the key", true, &making->passphrase));
+    return COMMAND_DONE;
 }
 
 // ---- keys and records ----
@@ -147,13 +145,12 @@ static int save_person(const struct making *making)
 {
     static const char *const FILES[] = {KEYSTORE_ROOT_FILE, KEYSTORE_SPARE_FILE, KEYSTORE_OPERATOR_FILE};
     const struct keystore_key *keys[] = {&making->root, &making->spare, &making->operator_};
-    int status = keystore_create(making->keys);
-    for (size_t i = 0; status == COMMAND_DONE && i < COUNT_OF(FILES); i++) {
-        char *path = keystore_path(making->keys, FILES[i]);
-        status = keystore_save(path, keys[i], making->passphrase);
-        free(path);
+    RETURN_IF_ERROR(keystore_create(making->keys));
+    for (size_t i = 0; i < COUNT_OF(FILES); i++) {
+        AUTO_FREE char *path = keystore_path(making->keys, FILES[i]);
+        RETURN_IF_ERROR(keystore_save(path, keys[i], making->passphrase));
     }
-    return status;
+    return COMMAND_DONE;
 }
 
 static int save_node(const struct agent_dir *dir, struct making *making)
@@ -194,39 +191,31 @@ static void print_made(const struct command_line *line, const struct making *mak
     wrap_field("           ",
                "move the two root keys off this machine, to two places you will find again: they "
                "decide who may sign, and nobody can make new ones");
-    char *advice = service_advice(line, directory);
+    AUTO_FREE char *advice = service_advice(line, directory);
     if (advice)
         print_line("next       %s", advice);
-    free(advice);
 }
 
 static int make_and_save(const struct command_line *line, struct making *making, const struct agent_dir *dir)
 {
     make_all(making);
     making->keys = place_keys(line, &making->fleet);
-    int status = save_person(making);
-    if (status == COMMAND_DONE)
-        status = save_node(dir, making);
-    if (status == COMMAND_DONE)
-        print_made(line, making, dir->path);
-    return status;
+    RETURN_IF_ERROR(save_person(making));
+    RETURN_IF_ERROR(save_node(dir, making));
+    print_made(line, making, dir->path);
+    return COMMAND_DONE;
 }
 
 static int make_fleet(const struct command_line *line)
 {
-    struct making making = {0};
+    CLEANUP(forget) struct making making = {0};
     struct agent_dir dir;
-    int status = read_options(line, &making);
-    if (status == COMMAND_DONE)
-        status = service_prepare(line);
-    if (status == COMMAND_DONE) {
-        char *path = place_dir(line);
-        status =
-            agent_dir_create(&dir, path) ? print_failure("%s", dir.why) : make_and_save(line, &making, &dir);
-        agent_dir_close(&dir);
-        free(path);
-    }
-    forget(&making);
+    RETURN_IF_ERROR(read_options(line, &making));
+    RETURN_IF_ERROR(service_prepare(line));
+    AUTO_FREE char *path = place_dir(line);
+    int status =
+        agent_dir_create(&dir, path) ? print_failure("%s", dir.why) : make_and_save(line, &making, &dir);
+    agent_dir_close(&dir);
     return status;
 }
 
@@ -236,11 +225,10 @@ int commands_init(const struct command_line *line)
     if (!restores && command_line_has(line, "passphrase-file"))
         return print_usage(
             "--passphrase-file opens a backup: add --from FILE, or for new keys write --passphrase");
-    int status = restores ? restore_fleet(line) : make_fleet(line);
-    if (status == COMMAND_DONE)
-        status = service_finish(line);
-    if (status == COMMAND_DONE && !restores && !command_line_has(line, "json"))
+    RETURN_IF_ERROR(restores ? restore_fleet(line) : make_fleet(line));
+    RETURN_IF_ERROR(service_finish(line));
+    if (!restores && !command_line_has(line, "json"))
         print_line("%s       katydid add hello --every 1m%s --shell \"echo hello\"",
                    command_line_has(line, "service") ? "next" : "    ", place_user() ? "" : " --user root");
-    return status;
+    return COMMAND_DONE;
 }

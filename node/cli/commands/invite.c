@@ -37,16 +37,14 @@ static int read_options(const struct command_line *line, struct inviting *inviti
     const char *uses = command_line_find(line, "uses");
     uint64_t duration_ms = EXPIRES_MS_DEFAULT;
     *invite = (struct invite){.name_pattern = "*", .made_ms = clock_wall_ms(), .uses = 1};
-    int status = option_labels(line, &inviting->arena, &invite->labels);
-    if (status == COMMAND_DONE && uses &&
-        !command_line_parse_count(uses, LIMIT_MEMBER_COUNT_MAX, &invite->uses))
+    RETURN_IF_ERROR(option_labels(line, &inviting->arena, &invite->labels));
+    if (uses && !command_line_parse_count(uses, LIMIT_MEMBER_COUNT_MAX, &invite->uses))
         return print_usage("--uses %s: a number from 1 to %d belongs there", uses, LIMIT_MEMBER_COUNT_MAX);
-    if (status == COMMAND_DONE)
-        status = option_duration(line, "expires", &duration_ms);
-    if (status == COMMAND_DONE && duration_ms == 0)
+    RETURN_IF_ERROR(option_duration(line, "expires", &duration_ms));
+    if (duration_ms == 0)
         return print_usage("--expires 0s: such a token could never be used");
     invite->expires_ms = clock_wall_ms() + (int64_t)duration_ms;
-    return status;
+    return COMMAND_DONE;
 }
 
 // ---- where the new machine has to go ----
@@ -70,9 +68,7 @@ static int replace(const struct command_line *line, struct inviting *inviting)
     const struct directory_node *node;
     if (!name)
         return COMMAND_DONE;
-    int status = nodes_find(&inviting->session, name, &node);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(nodes_find(&inviting->session, name, &node));
     if (node_id_equal(&node->id, &inviting->invite.redeemer))
         return print_failure("%s is the node that would let the new machine in: run this on another one",
                              node->name);
@@ -80,9 +76,9 @@ static int replace(const struct command_line *line, struct inviting *inviting)
     if (!inviting->invite.labels.count)
         inviting->invite.labels = node->labels;
     if (!node->is_revoked)
-        status = nodes_expel(&inviting->session, node, false, &inviting->expels);
+        RETURN_IF_ERROR(nodes_expel(&inviting->session, node, false, &inviting->expels));
     inviting->invite.expels = buffer_view(&inviting->expels);
-    return status;
+    return COMMAND_DONE;
 }
 
 static void add_address(struct token *token, const char *text, bool *all_local)
@@ -100,9 +96,7 @@ static int take_addresses(struct inviting *inviting)
 {
     struct control_reply reply;
     bool all_local = true;
-    int status = client_ask_self(&inviting->session.client, &reply);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(client_ask_self(&inviting->session.client, &reply));
     for (size_t i = 0; i < reply.is.status.listen_count; i++)
         add_address(&inviting->token, reply.is.status.listen[i], &all_local);
     if (!inviting->token.address_count)
@@ -119,11 +113,10 @@ static int take_addresses(struct inviting *inviting)
 
 static void sign_invite(struct session *session, struct invite *invite)
 {
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     invite->authority_number = session->signer.authority_number;
     invite_encode(invite, &body);
     envelope_sign(&session->signer.key, ENVELOPE_INVITE, buffer_view(&body), session_add(session));
-    buffer_deinit(&body);
 }
 
 static int put_invite(struct inviting *inviting)
@@ -136,7 +129,7 @@ static int put_invite(struct inviting *inviting)
 
 static void print_token(const struct command_line *line, const struct inviting *inviting)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     token_encode(&inviting->token, &text);
     if (command_line_has(line, "json")) {
         document_print(json_pack("{s:o, s:o, s:I}", "token", document_bytes(buffer_view(&text)), "expires",
@@ -152,31 +145,23 @@ static void print_token(const struct command_line *line, const struct inviting *
             print_notice("once it is used, the present %s is expelled", command_line_find(line, "replace"));
     }
     sodium_memzero(text.data, text.size);
-    buffer_deinit(&text);
 }
 
 static int invite(const struct command_line *line, struct inviting *inviting)
 {
-    int status = nodes_open(line, &inviting->session);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(nodes_open(line, &inviting->session));
     struct authority_log_head head = authority_log_get_head(&inviting->session.trust.log);
     inviting->token.fleet = inviting->session.trust.log.fleet;
     inviting->token.authority_number = head.number;
     inviting->token.authority_head = head.id.hash;
     inviting->invite.redeemer = inviting->session.trust.node;
-    status = take_key(inviting);
-    if (status == COMMAND_DONE)
-        status = replace(line, inviting);
-    if (status == COMMAND_DONE)
-        status = nodes_check_scope(&inviting->session, &inviting->invite.labels);
-    if (status == COMMAND_DONE)
-        status = take_addresses(inviting);
-    if (status == COMMAND_DONE)
-        status = put_invite(inviting);
-    if (status == COMMAND_DONE)
-        print_token(line, inviting);
-    return status;
+    RETURN_IF_ERROR(take_key(inviting));
+    RETURN_IF_ERROR(replace(line, inviting));
+    RETURN_IF_ERROR(nodes_check_scope(&inviting->session, &inviting->invite.labels));
+    RETURN_IF_ERROR(take_addresses(inviting));
+    RETURN_IF_ERROR(put_invite(inviting));
+    print_token(line, inviting);
+    return COMMAND_DONE;
 }
 
 // ---- --list and --revoke: tokens that could still let somebody in ----
@@ -200,7 +185,7 @@ static void add_labels(const struct labels *labels, struct buffer *out)
 
 static void show_invite(struct opening *opening, const char *by, const struct invite *invite)
 {
-    struct buffer labels = {0};
+    CLEANUP(buffer_deinit) struct buffer labels = {0};
     struct print_text expires = local_time_short(opening->zone.zone, invite->expires_ms, clock_wall_ms());
     if (permission_term_is_postdated(invite->made_ms, invite->expires_ms, clock_wall_ms()))
         expires = print_format("void: dated ahead");
@@ -213,7 +198,6 @@ static void show_invite(struct opening *opening, const char *by, const struct in
                                                         "uses", (json_int_t)invite->uses, "labels",
                                                         document_text((const char *)labels.data), "expires",
                                                         document_time(invite->expires_ms)));
-    buffer_deinit(&labels);
 }
 
 // A token is taken back by an invite for the same token key that lets nobody in. The node that would have
@@ -229,7 +213,7 @@ static int take_invite(struct opening *opening, struct bytes record)
 {
     struct envelope envelope;
     struct invite invite;
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     int outcome = envelope_parse(record, &envelope);
     outcome = outcome ? outcome : invite_decode(envelope.body, &arena, &invite);
     if (!outcome) {
@@ -239,7 +223,6 @@ static int take_invite(struct opening *opening, struct bytes record)
         if (opening->revokes)
             withdraw(&opening->session, &invite);
     }
-    arena_deinit(&arena);
     return outcome ? print_failure("the agent shows an invite that cannot be read") : COMMAND_DONE;
 }
 
@@ -247,12 +230,11 @@ static int take_invites(const struct command_line *line, struct opening *opening
 {
     struct client *client = &opening->session.client;
     struct control_reply reply;
-    int status = opening->revokes ? session_open_signing(line, &opening->session)
-                                  : session_open(line, &opening->session);
-    if (status == COMMAND_DONE && opening->revokes)
-        status = sign_check(&opening->session.signer, SCOPE_INVITE, NULL, NULL);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(opening->revokes ? session_open_signing(line, &opening->session)
+                                     : session_open(line, &opening->session));
+    if (opening->revokes)
+        RETURN_IF_ERROR(sign_check(&opening->session.signer, SCOPE_INVITE, NULL, NULL));
+    int status = COMMAND_DONE;
     client_send(client, &(struct control_request){.kind = CONTROL_INVITES});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply))
         if (status == COMMAND_DONE)

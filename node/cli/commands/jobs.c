@@ -52,7 +52,7 @@ static enum rank rank_of(const struct control_job *job)
 
 static void add_row(struct list *list, const struct job_view *view)
 {
-    struct buffer when = {0}, where = {0};
+    CLEANUP(buffer_deinit) struct buffer when = {0}, where = {0};
     struct row *row = APPEND(list->rows, list->count, list->capacity);
     job_text_when(&view->signed_.definition,
                   &(struct job_text_reader){list->zone.zone, list->zone.name, clock_wall_ms(), false}, &when);
@@ -66,8 +66,6 @@ static void add_row(struct list *list, const struct job_view *view)
     row->job.job = keep(list, view->job);
     row->job.owner = keep(list, view->row->owner);
     row->job.problem = keep(list, view->row->problem);
-    buffer_deinit(&when);
-    buffer_deinit(&where);
 }
 
 static int take_job(void *context, const struct job_view *view)
@@ -174,14 +172,13 @@ static int compare_rows(const void *left, const void *right)
 static void print_rows(struct list *list)
 {
     static const char *const HEADINGS[] = {"~JOB", "~?WHEN", "~?WHERE", "LAST", "NEXT", ""};
-    struct grid grid;
+    CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     grid.is_last_below = true;
     qsort(list->rows, list->count, sizeof *list->rows, compare_rows);
     for (size_t i = 0; i < list->count; i++)
         add_cells(list, &list->rows[i], &grid);
     grid_print(&grid, stdout);
-    grid_deinit(&grid);
 }
 
 static int ask(struct session *session, struct list *list)
@@ -199,7 +196,7 @@ static int ask(struct session *session, struct list *list)
 
 int commands_jobs(const struct command_line *line)
 {
-    struct session session;
+    CLEANUP(session_close) struct session session = {0};
     struct list list = {.zone = zone_file_local(),
                         .texts.ceiling = SIZE_MAX,
                         .indexes = json_object(),
@@ -220,6 +217,5 @@ int commands_jobs(const struct command_line *line)
     queues_deinit(&list.queues);
     arena_deinit(&list.texts);
     free(list.rows);
-    session_close(&session);
     return status;
 }

@@ -117,16 +117,15 @@ static int read_token(const struct command_line *line, struct token *ret_token)
 static int take_places(const struct command_line *line, struct token *token)
 {
     const char *text;
-    int status = COMMAND_DONE;
-    for (size_t i = 0; status == COMMAND_DONE && (text = command_line_find_nth(line, "at", i)); i++) {
+    for (size_t i = 0; (text = command_line_find_nth(line, "at", i)); i++) {
         struct socket_lookup host = {.count = 0};
-        status = option_find_host("--at", text, token->addresses[0].port, &host);
-        if (i == 0 && status == COMMAND_DONE)
+        RETURN_IF_ERROR(option_find_host("--at", text, token->addresses[0].port, &host));
+        if (i == 0)
             token->address_count = 0;
         for (size_t k = 0; k < host.count && token->address_count < COUNT_OF(token->addresses); k++)
             token->addresses[token->address_count++] = host.addresses[k];
     }
-    return status;
+    return COMMAND_DONE;
 }
 
 // ---- keys ----
@@ -257,17 +256,14 @@ static void add_seeds(const struct token *token, struct buffer *out)
 static int save(struct joining *joining)
 {
     struct newcomer *newcomer = &joining->newcomer;
-    struct birth_records records = {0};
-    struct buffer seeds = {0};
+    CLEANUP(birth_records_deinit) struct birth_records records = {0};
+    CLEANUP(buffer_deinit) struct buffer seeds = {0};
     birth_add_record(&records, &joining->keys_id.hash, buffer_view(&joining->keys_record));
     for (size_t i = 0; i < newcomer->member_count; i++)
         birth_add_member(&records, newcomer->members[i]);
     add_seeds(&joining->token, &seeds);
-    int status = birth_save_member(&joining->dir, &(struct birth_known){&newcomer->log, &newcomer->directory},
-                                   &joining->keys, &records, buffer_view(&seeds));
-    birth_records_deinit(&records);
-    buffer_deinit(&seeds);
-    return status;
+    return birth_save_member(&joining->dir, &(struct birth_known){&newcomer->log, &newcomer->directory},
+                             &joining->keys, &records, buffer_view(&seeds));
 }
 
 // Tells the inviter our keys, so that the fleet can talk to this node as soon as its agent runs.
@@ -296,26 +292,19 @@ static void print_joined(const struct command_line *line, const struct joining *
     for (size_t i = 0; i < self->labels.count; i++)
         print_line("%s %s=%s", i ? "      " : "labels", self->labels.items[i].key,
                    self->labels.items[i].value);
-    char *advice = service_advice(line, joining->dir.path);
+    AUTO_FREE char *advice = service_advice(line, joining->dir.path);
     if (advice)
         print_line("next   %s", advice);
-    free(advice);
 }
 
 static int join(const struct command_line *line, struct joining *joining)
 {
-    int status = take_keys(joining);
-    if (status == COMMAND_DONE)
-        status = ask_inviter(joining);
-    if (status == COMMAND_DONE)
-        status = check(joining);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(take_keys(joining));
+    RETURN_IF_ERROR(ask_inviter(joining));
+    RETURN_IF_ERROR(check(joining));
     joining->keys.fleet = joining->token.fleet;
     joining->keys_id = birth_sign_keys(&joining->keys, &joining->joiner.admission, &joining->keys_record);
-    status = save(joining);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(save(joining));
     tell_keys(joining);
     if (strcmp(joining->name, joining->newcomer.self->name) != 0)
         print_notice("in the fleet this machine is called %s, as it was let in",
@@ -347,35 +336,33 @@ static void forget(struct joining *joining)
     sodium_memzero(&joining->token, sizeof joining->token);
 }
 
+static int join_fleet(const struct command_line *line)
+{
+    CLEANUP(forget) struct joining joining = {.socket = -1, .is_chosen = command_line_has(line, "name")};
+    option_host_name(joining.name);
+    RETURN_IF_ERROR(option_name(line, "name", joining.name));
+    RETURN_IF_ERROR(read_token(line, &joining.token));
+    RETURN_IF_ERROR(take_places(line, &joining.token));
+    RETURN_IF_ERROR(service_prepare(line));
+    AUTO_FREE char *path = place_dir(line), *former = NULL;
+    if (command_line_has(line, "anew") && !joining.is_chosen)
+        name_copy(line, path, joining.name);
+    if (command_line_has(line, "anew"))
+        RETURN_IF_ERROR(leave_make_room(line, path, &former));
+    int status =
+        agent_dir_create(&joining.dir, path) ? print_failure("%s", joining.dir.why) : join(line, &joining);
+    agent_dir_close(&joining.dir);
+    if (former)
+        leave_settle(path, former, status == COMMAND_DONE);
+    else if (status != COMMAND_DONE && command_line_has(line, "anew"))
+        print_notice("this machine is in no fleet now; `katydid join` lets it in, once that is mended");
+    return status;
+}
+
 int commands_join(const struct command_line *line)
 {
-    struct joining joining = {.socket = -1, .is_chosen = command_line_has(line, "name")};
-    option_host_name(joining.name);
-    int status = option_name(line, "name", joining.name);
-    if (status == COMMAND_DONE)
-        status = read_token(line, &joining.token);
-    if (status == COMMAND_DONE)
-        status = take_places(line, &joining.token);
-    if (status == COMMAND_DONE)
-        status = service_prepare(line);
-    char *path = place_dir(line), *former = NULL;
-    if (status == COMMAND_DONE && command_line_has(line, "anew") && !joining.is_chosen)
-        name_copy(line, path, joining.name);
-    if (status == COMMAND_DONE && command_line_has(line, "anew"))
-        status = leave_make_room(line, path, &former);
-    if (status == COMMAND_DONE) {
-        status = agent_dir_create(&joining.dir, path) ? print_failure("%s", joining.dir.why)
-                                                      : join(line, &joining);
-        agent_dir_close(&joining.dir);
-        if (former)
-            leave_settle(path, former, status == COMMAND_DONE);
-        else if (status != COMMAND_DONE && command_line_has(line, "anew"))
-            print_notice("this machine is in no fleet now; `katydid join` lets it in, once that is mended");
-    }
-    free(path);
-    free(former);
-    forget(&joining);
-    return status == COMMAND_DONE ? service_finish(line) : status;
+    RETURN_IF_ERROR(join_fleet(line));
+    return service_finish(line);
 }
 
 // ---- rejoin: tells the agent where a node of its fleet is now, after all it knew of have moved ----
@@ -402,13 +389,9 @@ static int rejoin(const struct command_line *line, struct client *client, const 
 
 int commands_rejoin(const struct command_line *line)
 {
-    struct client client = {0};
+    CLEANUP(client_close) struct client client = {0};
     struct socket_lookup host;
-    int status = option_find_host("rejoin", command_line_argument(line, 0), OPTION_PORT_DEFAULT, &host);
-    if (status == COMMAND_DONE)
-        status = client_open(line, &client);
-    if (status == COMMAND_DONE)
-        status = rejoin(line, &client, &host);
-    client_close(&client);
-    return status;
+    RETURN_IF_ERROR(option_find_host("rejoin", command_line_argument(line, 0), OPTION_PORT_DEFAULT, &host));
+    RETURN_IF_ERROR(client_open(line, &client));
+    return rejoin(line, &client, &host);
 }

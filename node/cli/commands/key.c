@@ -73,7 +73,7 @@ static void add_operator(struct grid *grid, const struct zone_file *zone,
                          const struct authority_log_operator *operator_)
 {
     const struct authority_log_grant *grant = &operator_->grants[operator_->grant_count - 1];
-    struct buffer scope = {0};
+    CLEANUP(buffer_deinit) struct buffer scope = {0};
     describe_scope(&grant->scope, &scope);
     grid_add(grid, operator_->name);
     grid_add(grid, print_hex(&operator_->id, 4).text);
@@ -82,30 +82,26 @@ static void add_operator(struct grid *grid, const struct zone_file *zone,
     grid_add_colour(grid, state, is_valid ? TERMINAL_GREEN : TERMINAL_RED);
     grid_add(grid, local_time_short(zone->zone, grant->not_after_ms, clock_wall_ms()).text);
     grid_add(grid, is_valid ? (const char *)scope.data : "nothing");
-    buffer_deinit(&scope);
 }
 
 static int list(const struct command_line *line)
 {
     static const char *const HEADINGS[] = {"OPERATOR", "ID", "STATE", "UNTIL", "MAY"};
-    struct session session;
-    struct grid grid;
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(grid_deinit) struct grid grid = {0};
     const struct zone_file zone = zone_file_local();
-    json_t *documents = json_array();
+    json_auto_t *documents = json_array();
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
-    int status = session_open(line, &session);
-    for (size_t i = 0; status == COMMAND_DONE && i < session.trust.log.operator_count; i++) {
+    RETURN_IF_ERROR(session_open(line, &session));
+    for (size_t i = 0; i < session.trust.log.operator_count; i++) {
         add_operator(&grid, &zone, &session.trust.log.operators[i]);
         json_array_append_new(documents, operator_document(&session.trust.log.operators[i]));
     }
-    if (status == COMMAND_DONE && command_line_has(line, "json"))
+    if (command_line_has(line, "json"))
         document_print(json_incref(documents));
-    else if (status == COMMAND_DONE)
+    else
         grid_print(&grid, stdout);
-    json_decref(documents);
-    grid_deinit(&grid);
-    session_close(&session);
-    return status;
+    return COMMAND_DONE;
 }
 
 const struct authority_log_operator *key_find_operator(const struct trust *trust, const char *text)
@@ -137,7 +133,7 @@ static int check_root(const struct trust *trust, const char *path, const struct 
 int key_root_open(const struct command_line *line, const struct trust *trust, struct key_root *ret_root)
 {
     const char *chosen = command_line_find(line, "root");
-    char *path = chosen ? base_copy_text(chosen) : keystore_path(trust->keys, KEYSTORE_ROOT_FILE);
+    AUTO_FREE char *path = chosen ? base_copy_text(chosen) : keystore_path(trust->keys, KEYSTORE_ROOT_FILE);
     struct authority_log_head head = authority_log_get_head(&trust->log);
     int status = COMMAND_FAILED;
     *ret_root = (struct key_root){.number = head.number, .previous = head.id.hash};
@@ -149,7 +145,6 @@ int key_root_open(const struct command_line *line, const struct trust *trust, st
         status = check_root(trust, path, &ret_root->key);
     if (status != COMMAND_DONE)
         key_root_close(ret_root);
-    free(path);
     return status;
 }
 
@@ -161,13 +156,12 @@ void key_root_close(struct key_root *root)
 void key_root_sign(struct key_root *root, struct authority_entry *entry, struct buffer *out)
 {
     struct envelope_signer signer = keystore_signer(&root->key);
-    struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     entry->number = ++root->number;
     entry->previous = root->previous;
     authority_entry_encode(entry, &body);
     root->previous = envelope_sign(&signer, ENVELOPE_AUTHORITY, buffer_view(&body), out).hash;
     sodium_memzero(&signer, sizeof signer);
-    buffer_deinit(&body);
 }
 
 int commands_key(const struct command_line *line)

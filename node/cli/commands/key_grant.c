@@ -71,9 +71,8 @@ static bool key_request_parse(const char *text, struct key_request *ret_request)
 static int load_fleet(const struct command_line *line, struct fleet_id *ret_fleet)
 {
     struct pin pin;
-    char *directory = place_agent(line);
+    AUTO_FREE char *directory = place_agent(line);
     int status = trust_load_pin(directory, &pin);
-    free(directory);
     if (status == COMMAND_DONE)
         *ret_fleet = pin.fleet;
     else
@@ -119,19 +118,15 @@ static void print_made(const struct command_line *line, const struct keystore_ke
 int key_request(const struct command_line *line)
 {
     const char *name = command_line_argument(line, 1);
-    struct keystore_key key = {0};
-    char *path = NULL;
+    CLEANUP(keystore_wipe) struct keystore_key key = {0};
+    AUTO_FREE char *path = NULL;
     if (!name_is_valid(bytes_of_text(name)))
         return print_usage("`%.80s` is no name of an operator", name);
     keystore_generate(KEYSTORE_OPERATOR, name, &key);
-    int status = load_fleet(line, &key.fleet);
-    if (status == COMMAND_DONE)
-        status = save(line, &key, &path);
-    if (status == COMMAND_DONE)
-        print_made(line, &key, path);
-    keystore_wipe(&key);
-    free(path);
-    return status;
+    RETURN_IF_ERROR(load_fleet(line, &key.fleet));
+    RETURN_IF_ERROR(save(line, &key, &path));
+    print_made(line, &key, path);
+    return COMMAND_DONE;
 }
 
 // ---- grant: whom ----
@@ -162,9 +157,7 @@ static int take_request(struct granting *granting, const char *path)
 {
     struct key_request request;
     const struct trust *trust = &granting->session.trust;
-    int status = read_request(path, &request);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(read_request(path, &request));
     if (!hash_equal(&request.fleet.hash, &trust->log.fleet.hash))
         return print_failure("%s asks for another fleet than this one", path);
     const struct authority_log_operator *same = key_find_operator(trust, request.name);
@@ -193,9 +186,7 @@ static int take_whom(const struct command_line *line, struct granting *granting)
 {
     const char *whom = command_line_argument(line, 1);
     bool is_request = strcmp(whom, "-") == 0 || access(whom, F_OK) == 0;
-    int status = is_request ? take_request(granting, whom) : take_operator(granting, whom);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(is_request ? take_request(granting, whom) : take_operator(granting, whom));
     const struct node_id id = node_id_of(&granting->entry.operator_.key);
     const struct authority_log_operator *known =
         authority_log_find_operator(&granting->session.trust.log, &id);
@@ -274,18 +265,14 @@ static int take_scope(const struct command_line *line, struct granting *granting
         granting->entry.operator_.granted_ms = clock_wall_ms();
     struct words namespaces = {scope->namespaces, scope->namespace_count},
                  actions = {scope->actions, scope->action_count}, users = {scope->users, scope->user_count};
-    int status = read_words(line, "namespace", &granting->arena, &namespaces);
-    if (status == COMMAND_DONE)
-        status = read_words(line, "action", &granting->arena, &actions);
-    if (status == COMMAND_DONE)
-        status = check_actions(&actions);
-    if (status == COMMAND_DONE)
-        status = read_words(line, "user", &granting->arena, &users);
+    RETURN_IF_ERROR(read_words(line, "namespace", &granting->arena, &namespaces));
+    RETURN_IF_ERROR(read_words(line, "action", &granting->arena, &actions));
+    RETURN_IF_ERROR(check_actions(&actions));
+    RETURN_IF_ERROR(read_words(line, "user", &granting->arena, &users));
     *scope = (struct scope){namespaces.items, namespaces.count, scope->labels, actions.items,
                             actions.count,    users.items,      users.count};
-    if (status == COMMAND_DONE)
-        status = option_labels(line, &granting->arena, &scope->labels);
-    return status == COMMAND_DONE ? read_expires(line, &granting->entry.operator_.not_after_ms) : status;
+    RETURN_IF_ERROR(option_labels(line, &granting->arena, &scope->labels));
+    return read_expires(line, &granting->entry.operator_.not_after_ms);
 }
 
 // ---- done ----
@@ -314,25 +301,22 @@ static void print_granted(const struct command_line *line, const struct granting
             print_relative(end_ms, clock_wall_ms()).text, name, name);
 }
 
+static void granting_close(struct granting *granting)
+{
+    session_close(&granting->session);
+    arena_deinit(&granting->arena);
+}
+
 int key_grant(const struct command_line *line)
 {
-    struct granting granting = {.entry.change = AUTHORITY_OPERATOR};
-    struct key_root root = {0};
-    int status = session_open(line, &granting.session);
-    if (status == COMMAND_DONE)
-        status = take_whom(line, &granting);
-    if (status == COMMAND_DONE)
-        status = take_scope(line, &granting);
-    if (status == COMMAND_DONE)
-        status = key_root_open(line, &granting.session.trust, &root);
-    if (status == COMMAND_DONE) {
-        key_root_sign(&root, &granting.entry, session_add(&granting.session));
-        status = session_put(&granting.session);
-    }
-    if (status == COMMAND_DONE)
-        print_granted(line, &granting);
-    key_root_close(&root);
-    session_close(&granting.session);
-    arena_deinit(&granting.arena);
-    return status;
+    CLEANUP(granting_close) struct granting granting = {.entry.change = AUTHORITY_OPERATOR};
+    CLEANUP(key_root_close) struct key_root root = {0};
+    RETURN_IF_ERROR(session_open(line, &granting.session));
+    RETURN_IF_ERROR(take_whom(line, &granting));
+    RETURN_IF_ERROR(take_scope(line, &granting));
+    RETURN_IF_ERROR(key_root_open(line, &granting.session.trust, &root));
+    key_root_sign(&root, &granting.entry, session_add(&granting.session));
+    RETURN_IF_ERROR(session_put(&granting.session));
+    print_granted(line, &granting);
+    return COMMAND_DONE;
 }

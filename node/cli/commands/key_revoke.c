@@ -26,11 +26,10 @@ struct revocation {
 
 static void add_machine(struct revocation *revocation, struct bytes body)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct admission admission;
     if (admission_decode(body, &arena, &admission) == 0)
         json_array_append_new(revocation->machines, document_text(admission.name));
-    arena_deinit(&arena);
 }
 
 // The id, then the envelope. An agent that lies here can void what was good or keep what was not: it could
@@ -132,8 +131,8 @@ static int take_whom(const struct command_line *line, struct revoking *revoking)
     const char *name = command_line_argument(line, 1);
     const struct authority_log_operator *operator_ = key_find_operator(&revoking->session.trust, name);
     if (!operator_ && strcmp(name, ROOT_NAME) == 0) {
-        int status = key_root_open(line, &revoking->session.trust, &revoking->root);
-        return status == COMMAND_DONE ? take_root(revoking) : status;
+        RETURN_IF_ERROR(key_root_open(line, &revoking->session.trust, &revoking->root));
+        return take_root(revoking);
     }
     if (!operator_)
         return refuse_unknown(&revoking->session.trust.log, name);
@@ -151,9 +150,7 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
     struct signer *signer = &revoking->session.signer;
     struct definition definition = view->signed_.definition;
     struct job_change_base base;
-    int status = sign_check(signer, SCOPE_DEFINE, definition.namespace_name, definition.user);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition.namespace_name, definition.user));
     job_view_base(&revoking->session.trust, view, &base);
     job_change_follow(&definition, &base, sign_stamp(signer));
     sign_definition(signer, &definition, session_add(&revoking->session));
@@ -173,29 +170,25 @@ static int visit(void *context, const struct job_view *view)
 static int take_jobs(const struct command_line *line, struct revoking *revoking)
 {
     struct session *session = &revoking->session;
-    int status = COMMAND_DONE;
     if (revoking->adopts)
-        status = sign_open(line, &session->client, &session->trust, &session->signer);
-    if (status == COMMAND_DONE && revoking->adopts &&
-        node_id_equal(&session->signer.operator_->id, &revoking->id))
-        status = print_failure("--adopt signs with your own key, and that is the one to revoke; name another "
-                               "with --operator FILE");
-    if (status == COMMAND_DONE)
-        status = job_view_each(&session->client, &session->trust, visit, revoking);
-    return status == COMMAND_DONE ? session_put(session) : status;
+        RETURN_IF_ERROR(sign_open(line, &session->client, &session->trust, &session->signer));
+    if (revoking->adopts && node_id_equal(&session->signer.operator_->id, &revoking->id))
+        return print_failure("--adopt signs with your own key, and that is the one to revoke; name another "
+                             "with --operator FILE");
+    RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, visit, revoking));
+    return session_put(session);
 }
 
 // ---- done ----
 
 static void print_names(const char *title, const json_t *names, const char *after)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     for (size_t i = 0; i < json_array_size(names); i++)
         buffer_add_format(&text, "%s%s", i ? ", " : "", json_string_value(json_array_get(names, i)));
     buffer_add_u8(&text, 0);
     if (json_array_size(names))
         print_line("%-9s %s%s", title, (const char *)text.data, after);
-    buffer_deinit(&text);
 }
 
 static bool has_others(const struct revoking *revoking)
@@ -239,22 +232,20 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
 {
     struct session *session = &revoking->session;
     revoking->adopts = command_line_has(line, "adopt");
-    int status = session_open(line, session);
-    if (status == COMMAND_DONE)
-        status = take_whom(line, revoking);
-    if (status == COMMAND_DONE && revoking->is_revoked && !revoking->adopts)
+    RETURN_IF_ERROR(session_open(line, session));
+    RETURN_IF_ERROR(take_whom(line, revoking));
+    if (revoking->is_revoked && !revoking->adopts)
         return print_failure("the key of %s is revoked already", revoking->name);
-    if (status == COMMAND_DONE && !revoking->is_revoked && !revoking->is_root)
-        status = key_root_open(line, &session->trust, &revoking->root);
-    if (status == COMMAND_DONE && !revoking->is_root)
-        status = take_jobs(line, revoking);
-    if (status == COMMAND_DONE && !revoking->is_revoked)
-        status = revocation_gather(&session->client, &revoking->id, &revoking->revocation);
-    if (status == COMMAND_DONE && !revoking->is_revoked)
-        status = revocation_put(&revoking->revocation, &revoking->key, &revoking->root, session);
-    if (status == COMMAND_DONE)
-        print_revoked(line, revoking);
-    return status;
+    if (!revoking->is_revoked && !revoking->is_root)
+        RETURN_IF_ERROR(key_root_open(line, &session->trust, &revoking->root));
+    if (!revoking->is_root)
+        RETURN_IF_ERROR(take_jobs(line, revoking));
+    if (!revoking->is_revoked)
+        RETURN_IF_ERROR(revocation_gather(&session->client, &revoking->id, &revoking->revocation));
+    if (!revoking->is_revoked)
+        RETURN_IF_ERROR(revocation_put(&revoking->revocation, &revoking->key, &revoking->root, session));
+    print_revoked(line, revoking);
+    return COMMAND_DONE;
 }
 
 int key_revoke(const struct command_line *line)

@@ -52,15 +52,14 @@ static int change(struct labelling *labelling, const struct directory_node *node
 static int change_all(const struct command_line *line, const struct directory_node *node,
                       struct labelling *labelling)
 {
-    int status = COMMAND_DONE;
     for (size_t i = 0; i < node->labels.count; i++)
         labelling->items[labelling->count++] = node->labels.items[i];
-    for (size_t i = 1; status == COMMAND_DONE && command_line_argument(line, i); i++)
-        status = change(labelling, node, command_line_argument(line, i));
-    if (status == COMMAND_DONE && labelling->count > LIMIT_LABEL_COUNT_MAX)
+    for (size_t i = 1; command_line_argument(line, i); i++)
+        RETURN_IF_ERROR(change(labelling, node, command_line_argument(line, i)));
+    if (labelling->count > LIMIT_LABEL_COUNT_MAX)
         return print_failure("%s would have %zu labels; %d are possible", node->name, labelling->count,
                              LIMIT_LABEL_COUNT_MAX);
-    return status;
+    return COMMAND_DONE;
 }
 
 static void print_labels(const struct command_line *line, const char *name, const struct labels *labels)
@@ -95,34 +94,24 @@ static int label(const struct command_line *line, struct session *session)
 {
     const struct directory_node *node;
     struct labelling labelling = {.count = 0};
-    int status = nodes_find(session, command_line_argument(line, 0), &node);
-    if (status == COMMAND_DONE && node->is_revoked)
+    RETURN_IF_ERROR(nodes_find(session, command_line_argument(line, 0), &node));
+    if (node->is_revoked)
         return print_failure("%s was expelled", node->name);
-    if (status == COMMAND_DONE)
-        status = nodes_check_scope(session, &node->labels);
-    if (status == COMMAND_DONE)
-        status = change_all(line, node, &labelling);
+    RETURN_IF_ERROR(nodes_check_scope(session, &node->labels));
+    RETURN_IF_ERROR(change_all(line, node, &labelling));
     struct labels labels = {labelling.items, labelling.count};
-    if (status == COMMAND_DONE)
-        status = nodes_check_scope(session, &labels);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(nodes_check_scope(session, &labels));
     struct node_record record = nodes_record(session, node);
     record.labels = labels;
     nodes_sign(session, &record, session_add(session));
-    status = session_put(session);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(session_put(session));
     print_labels(line, node->name, &labels);
     return job_view_each(&session->client, &session->trust, tell_of_job, &(struct moving){node, &labels});
 }
 
 int commands_label(const struct command_line *line)
 {
-    struct session session;
-    int status = nodes_open(line, &session);
-    if (status == COMMAND_DONE)
-        status = label(line, &session);
-    session_close(&session);
-    return status;
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(nodes_open(line, &session));
+    return label(line, &session);
 }

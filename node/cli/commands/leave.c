@@ -29,10 +29,9 @@ enum {
 static int find_own_name(struct client *client, char ret_name[NAME_ROOM])
 {
     struct control_reply reply;
-    int status = client_ask_self(client, &reply);
-    if (status == COMMAND_DONE)
-        snprintf(ret_name, NAME_ROOM, "%.*s", NAME_ROOM - 1, reply.is.status.node_name);
-    return status;
+    RETURN_IF_ERROR(client_ask_self(client, &reply));
+    snprintf(ret_name, NAME_ROOM, "%.*s", NAME_ROOM - 1, reply.is.status.node_name);
+    return COMMAND_DONE;
 }
 
 // Owners of all jobs: {"name": "node"}.
@@ -80,37 +79,26 @@ static void print_moved(const struct command_line *line, const char *text, json_
 static int drain(const struct command_line *line, struct client *client)
 {
     char own_name[NAME_ROOM];
-    int status = find_own_name(client, own_name);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(find_own_name(client, own_name));
     struct control_request request = {
         .kind = CONTROL_DRAIN, .undo = command_line_has(line, "undo"), .now = command_line_has(line, "now")};
-    json_t *before = take_owners(client);
+    json_auto_t *before = take_owners(client);
     client->waits_for_ever = true; // until what runs here has ended
-    if (client_tell(client, &request) != COMMAND_DONE) {
-        json_decref(before);
+    if (client_tell(client, &request) != COMMAND_DONE)
         return client_end(client);
-    }
-    char *text = base_copy_text(client->end.text);
-    json_t *after = take_owners(client), *moved = compare_owners(before, after, own_name);
+    AUTO_FREE char *text = base_copy_text(client->end.text);
+    json_auto_t *after = take_owners(client), *moved = compare_owners(before, after, own_name);
     print_moved(line, text, moved);
-    free(text);
-    json_decref(before);
-    json_decref(after);
-    json_decref(moved);
     return COMMAND_DONE;
 }
 
 int commands_drain(const struct command_line *line)
 {
-    struct client client = {0};
+    CLEANUP(client_close) struct client client = {0};
     if (command_line_has(line, "undo") && command_line_has(line, "now"))
         return print_usage("--undo and --now together; choose one");
-    int status = client_open(line, &client);
-    if (status == COMMAND_DONE)
-        status = drain(line, &client);
-    client_close(&client);
-    return status;
+    RETURN_IF_ERROR(client_open(line, &client));
+    return drain(line, &client);
 }
 
 // ---- leave ----
@@ -207,17 +195,15 @@ static int tell_fleet(struct client *client, bool is_erased)
 // command_status, said on stderr.
 static int leave(const struct command_line *line, const char *directory, bool is_erased)
 {
-    struct client client = {0};
+    CLEANUP(client_close) struct client client = {0};
     bool had_left = has_left(directory);
     if (had_left && !is_erased)
         return print_failure("this node left its fleet before; --erase clears its directory away");
-    int status = had_left ? COMMAND_DONE : client_open(line, &client);
-    if (status == COMMAND_DONE && !had_left)
-        status = tell_fleet(&client, is_erased);
-    if (status == COMMAND_DONE)
-        status = wait_for_end(directory, is_erased);
-    client_close(&client);
-    return status;
+    if (!had_left) {
+        RETURN_IF_ERROR(client_open(line, &client));
+        RETURN_IF_ERROR(tell_fleet(&client, is_erased));
+    }
+    return wait_for_end(directory, is_erased);
 }
 
 // NULL: it cannot be moved, being a mount point for example.
@@ -239,14 +225,13 @@ bool leave_is_copy(const struct command_line *line, const char *directory, char 
 {
     struct agent_dir dir;
     struct control_reply reply;
-    struct client client = {0};
+    CLEANUP(client_close) struct client client = {0};
     bool runs = agent_dir_open(&dir, directory) == AGENT_DIR_LOCKED;
     agent_dir_close(&dir);
     bool is_copy = runs && client_open(line, &client) == COMMAND_DONE &&
                    client_ask_self(&client, &reply) == COMMAND_DONE && reply.is.status.is_copy;
     if (is_copy)
         snprintf(ret_name, NAME_ROOM, "%.*s", NAME_ROOM - 1, reply.is.status.node_name);
-    client_close(&client);
     return is_copy;
 }
 
@@ -278,15 +263,13 @@ void leave_settle(const char *directory, const char *former, bool is_taken)
 int commands_leave(const struct command_line *line)
 {
     bool is_erased = command_line_has(line, "erase");
-    char *directory = place_dir(line);
-    int status = leave(line, directory, is_erased);
-    if (status == COMMAND_DONE)
-        service_retire(directory);
-    free(directory);
-    if (status == COMMAND_DONE && command_line_has(line, "json"))
+    AUTO_FREE char *directory = place_dir(line);
+    RETURN_IF_ERROR(leave(line, directory, is_erased));
+    service_retire(directory);
+    if (command_line_has(line, "json"))
         document_print(json_pack("{s:b, s:b}", "left", true, "erased", is_erased));
-    else if (status == COMMAND_DONE)
+    else
         print_line("left the fleet; this node's agent has ended%s",
                    is_erased ? "; its directory is erased" : "");
-    return status;
+    return COMMAND_DONE;
 }

@@ -58,7 +58,7 @@ static void write_out(struct shown *shown, struct bytes text)
 static void print_harmless(struct shown *shown, struct bytes data, uint8_t stream)
 {
     struct tail *tail = &shown->tails[stream];
-    struct buffer whole = {0}, harmless = {0};
+    CLEANUP(buffer_deinit) struct buffer whole = {0}, harmless = {0};
     enum terminal_colour colour =
         stream == 2 && terminal_has_colour(stdout) ? TERMINAL_YELLOW : TERMINAL_PLAIN;
     buffer_add(&whole, tail->bytes, tail->size);
@@ -72,8 +72,6 @@ static void print_harmless(struct shown *shown, struct bytes data, uint8_t strea
     fputs(terminal_start(colour), stdout);
     write_out(shown, buffer_view(&harmless));
     fputs(terminal_reset(colour), stdout);
-    buffer_deinit(&whole);
-    buffer_deinit(&harmless);
 }
 
 // What is not the command's output but about it: "12 MiB left out".
@@ -181,25 +179,20 @@ static int show_part(const struct command_line *line, struct client *client, con
 
 static int show(const struct command_line *line, struct client *client, const struct run_ref *ref)
 {
-    struct part_rows parts = {0};
+    CLEANUP(part_rows_deinit) struct part_rows parts = {0};
     int status = follow(line, client, ref, &parts);
     for (size_t i = 0; i < parts.count && (status == COMMAND_DONE || status == COMMAND_PARTIAL); i++) {
         int of_part = show_part(line, client, &parts.rows[i]);
         status = of_part == COMMAND_DONE ? status : of_part;
     }
-    part_rows_deinit(&parts);
     return status;
 }
 
 int commands_logs(const struct command_line *line)
 {
-    struct client client = {0};
+    CLEANUP(client_close) struct client client = {0};
     struct run_ref ref = {0};
-    int status = client_open(line, &client);
-    if (status == COMMAND_DONE)
-        status = run_ref_resolve(&client, command_line_argument(line, 0), &ref);
-    if (status == COMMAND_DONE)
-        status = show(line, &client, &ref);
-    client_close(&client);
-    return status;
+    RETURN_IF_ERROR(client_open(line, &client));
+    RETURN_IF_ERROR(run_ref_resolve(&client, command_line_argument(line, 0), &ref));
+    return show(line, &client, &ref);
 }

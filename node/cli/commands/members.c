@@ -61,15 +61,13 @@ static void add_member(struct grid *grid, const struct control_member *member, u
 static int print_documents(struct client *client)
 {
     struct control_reply reply;
-    json_t *items = json_array();
+    json_auto_t *items = json_array();
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
         json_array_append_new(items, reply_json(&reply, NULL));
-    int status = client_end(client);
-    if (status == COMMAND_DONE)
-        document_print(json_pack("{s:O}", "items", items));
-    json_decref(items);
-    return status;
+    RETURN_IF_ERROR(client_end(client));
+    document_print(json_pack("{s:O}", "items", items));
+    return COMMAND_DONE;
 }
 
 static int print_table(struct client *client, bool is_all)
@@ -77,10 +75,8 @@ static int print_table(struct client *client, bool is_all)
     static const char *const HEADINGS[] = {"NAME",   "STATE",    "ADDRESS",   "~LABELS",
                                            "?CLOCK", "?VERSION", "?CONFINED", ""};
     struct control_reply reply;
-    struct grid grid;
-    int status = client_ask_self(client, &reply);
-    if (status != COMMAND_DONE)
-        return status;
+    CLEANUP(grid_deinit) struct grid grid = {0};
+    RETURN_IF_ERROR(client_ask_self(client, &reply));
     const uint64_t up_ms = reply.is.status.up_ms;
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
@@ -88,22 +84,17 @@ static int print_table(struct client *client, bool is_all)
         if (is_all || reply.is.member.state != CONTROL_LEFT)
             add_member(&grid, &reply.is.member, up_ms);
     grid_sort(&grid);
-    status = client_end(client);
-    if (status == COMMAND_DONE)
-        grid_print(&grid, stdout);
-    grid_deinit(&grid);
-    return status;
+    RETURN_IF_ERROR(client_end(client));
+    grid_print(&grid, stdout);
+    return COMMAND_DONE;
 }
 
 int commands_members(const struct command_line *line)
 {
-    struct client client = {0};
-    int status = client_open(line, &client);
-    if (status == COMMAND_DONE)
-        status = command_line_has(line, "json") ? print_documents(&client)
-                                                : print_table(&client, command_line_has(line, "all"));
-    client_close(&client);
-    return status;
+    CLEANUP(client_close) struct client client = {0};
+    RETURN_IF_ERROR(client_open(line, &client));
+    return command_line_has(line, "json") ? print_documents(&client)
+                                          : print_table(&client, command_line_has(line, "all"));
 }
 
 // ---- owner ----
@@ -121,23 +112,20 @@ static void print_owner(const struct control_owner *owner)
 
 int commands_owner(const struct command_line *line)
 {
-    struct client client = {0};
+    CLEANUP(client_close) struct client client = {0};
     struct control_reply reply;
     char name[NAME_JOB_ROOM];
     const char *without[CONTROL_NAME_COUNT_MAX];
     struct control_request request = {.kind = CONTROL_OWNER, .job = name, .names = without};
-    int status = job_view_name(command_line_argument(line, 0), name);
+    RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), name));
     while (request.name_count < COUNT_OF(without) &&
            (without[request.name_count] = command_line_find_nth(line, "without", request.name_count)))
         request.name_count++;
-    if (status == COMMAND_DONE)
-        status = client_open(line, &client);
-    if (status == COMMAND_DONE)
-        status = client_ask(&client, &request, CONTROL_REPLY_OWNER, &reply);
-    if (status == COMMAND_DONE && command_line_has(line, "json"))
+    RETURN_IF_ERROR(client_open(line, &client));
+    RETURN_IF_ERROR(client_ask(&client, &request, CONTROL_REPLY_OWNER, &reply));
+    if (command_line_has(line, "json"))
         document_print(reply_json(&reply, NULL));
-    else if (status == COMMAND_DONE)
+    else
         print_owner(&reply.is.owner);
-    client_close(&client);
-    return status;
+    return COMMAND_DONE;
 }

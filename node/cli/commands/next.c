@@ -37,11 +37,10 @@ static int read_range(const struct command_line *line, const struct zone *zone, 
 {
     struct typed_time_context context = {zone, clock_wall_ms(), TYPED_TIME_FUTURE};
     *ret = (struct range){context.now_ms, NEXT_COUNT_DEFAULT};
-    int status = option_count(line, "count", NEXT_COUNT_MAX, &ret->count);
-    if (status == COMMAND_DONE)
-        status = option_time(line, "from", &context, &ret->after_ms);
+    RETURN_IF_ERROR(option_count(line, "count", NEXT_COUNT_MAX, &ret->count));
+    RETURN_IF_ERROR(option_time(line, "from", &context, &ret->after_ms));
     ret->after_ms -= command_line_has(line, "from"); // a due time at FROM itself is shown
-    return status;
+    return COMMAND_DONE;
 }
 
 static struct print_text describe_offset(int32_t offset_s)
@@ -100,9 +99,9 @@ static void print_times(const struct preview *preview, const struct zone_file *s
 {
     const struct print_text heading = print_format("LOCAL (%s)", shown->name);
     const char *headings[] = {heading.text, "UTC", "WHEN", ""};
-    struct grid grid;
+    CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, headings, COUNT_OF(headings));
-    json_t *times = json_array();
+    json_auto_t *times = json_array();
     bool is_carried_out = false;
     int64_t before_ms = range->after_ms, due_ms;
     for (uint32_t i = 0; i < range->count && preview_next(preview, before_ms, &due_ms); i++) {
@@ -121,8 +120,6 @@ static void print_times(const struct preview *preview, const struct zone_file *s
         printf("never again after that\n");
     if (!is_json && grid_row_count(&grid) && !is_carried_out)
         print_line("%s", preview_outside(preview, shown->zone, before_ms).text);
-    json_decref(times);
-    grid_deinit(&grid);
 }
 
 static int refuse(const struct command_line *line, int outcome, const struct trigger_error *error)
@@ -138,10 +135,9 @@ static int print_preview(const struct command_line *line, const struct preview *
                          const struct zone_file *shown, bool waits)
 {
     struct range range;
-    int status = read_range(line, shown->zone, &range);
-    if (status == COMMAND_DONE)
-        print_times(preview, shown, &range, command_line_has(line, "json"), waits);
-    return status;
+    RETURN_IF_ERROR(read_range(line, shown->zone, &range));
+    print_times(preview, shown, &range, command_line_has(line, "json"), waits);
+    return COMMAND_DONE;
 }
 
 // H, H/15 or H(0-29), not the letter of a name.
@@ -202,15 +198,11 @@ static int next_of_definition(const struct command_line *line, const struct defi
 
 static int next_of_job(const struct command_line *line)
 {
-    struct session session;
-    int status = session_open_job(line, NULL, &session);
-    if (status == COMMAND_DONE) {
-        if (session.view.row->paused)
-            print_notice("%s is paused: it does not start at these times", name_short_job(session.view.job));
-        status = next_of_definition(line, &session.view.signed_.definition, session.view.job);
-    }
-    session_close(&session);
-    return status;
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(session_open_job(line, NULL, &session));
+    if (session.view.row->paused)
+        print_notice("%s is paused: it does not start at these times", name_short_job(session.view.job));
+    return next_of_definition(line, &session.view.signed_.definition, session.view.job);
 }
 
 int commands_next(const struct command_line *line)

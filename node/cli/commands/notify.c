@@ -43,9 +43,8 @@ static void read_delivery(struct sending *sending)
         return;
     sending->answer = print_format("%.*s", (int)(last - first - 1), first + 1);
     sending->title = print_format("%s", last + 1);
-    char *said = print_new("sent (%s): %s", sending->answer.text, sending->title.text);
+    AUTO_FREE char *said = print_new("sent (%s): %s", sending->answer.text, sending->title.text);
     snprintf(sending->said, sizeof sending->said, "%s", said);
-    free(said);
 }
 
 // The newest that has ended among the rows of this request.
@@ -54,7 +53,7 @@ static void find_sending(struct client *client, const struct control_request *re
     static const char OURS[] = "katydid: ";
     struct control_reply reply;
     struct control_run end = {0};
-    struct buffer line = {0};
+    CLEANUP(buffer_deinit) struct buffer line = {0};
     *ret = (struct sending){0};
     client_send(client, request);
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
@@ -71,7 +70,6 @@ static void find_sending(struct client *client, const struct control_request *re
         buffer_drop_front(&line, strlen(OURS));
     if (line.size)
         snprintf(ret->said, sizeof ret->said, "%.*s", (int)line.size, (const char *)line.data);
-    buffer_deinit(&line);
     read_delivery(ret);
 }
 
@@ -150,8 +148,8 @@ static void print_listing(const struct command_line *line, struct client *client
                           const struct listing *listing)
 {
     static const char *const HEADINGS[] = {"NAME", "TO", "HEARS OF", "LAST"};
-    json_t *items = json_array();
-    struct grid grid;
+    json_auto_t *items = json_array();
+    CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     for (const struct listed *item = listing->items; item && item < listing->items + listing->count; item++) {
         struct sending last;
@@ -170,13 +168,11 @@ static void print_listing(const struct command_line *line, struct client *client
         grid_print(&grid, stdout);
     else
         print_line("nobody is told when a job fails; `katydid notify add phone https://ntfy.sh/TOPIC`");
-    grid_deinit(&grid);
-    json_decref(items);
 }
 
 static int list(const struct command_line *line)
 {
-    struct session session;
+    CLEANUP(session_close) struct session session = {0};
     struct listing listing = {0};
     int status = session_open(line, &session);
     if (status == COMMAND_DONE)
@@ -186,7 +182,6 @@ static int list(const struct command_line *line)
     for (size_t i = 0; i < listing.count; i++)
         buffer_deinit(&listing.items[i].to);
     free(listing.items);
-    session_close(&session);
     return status;
 }
 
@@ -196,19 +191,18 @@ static int open_channel(const struct command_line *line, struct session *session
 {
     char job[NAME_JOB_ROOM];
     *session = (struct session){0};
-    int status = channel_job_name(command_line_argument(line, 1), job);
-    if (status == COMMAND_DONE)
-        status = session_open_signing(line, session);
-    return status == COMMAND_DONE ? session_find_job(session, job) : status;
+    RETURN_IF_ERROR(channel_job_name(command_line_argument(line, 1), job));
+    RETURN_IF_ERROR(session_open_signing(line, session));
+    return session_find_job(session, job);
 }
 
 static int open_existing(const struct command_line *line, struct session *session)
 {
-    int status = open_channel(line, session);
-    if (status == COMMAND_DONE && !session->view.row)
+    RETURN_IF_ERROR(open_channel(line, session));
+    if (!session->view.row)
         return print_status(COMMAND_NOT_FOUND, "there is no channel %s; `katydid notify` lists them",
                             command_line_argument(line, 1));
-    return status;
+    return COMMAND_DONE;
 }
 
 // By an order, so it goes the way that news will go: by a machine of the fleet, as the user of the channel.
@@ -219,11 +213,8 @@ static int send_test(const struct command_line *line, struct session *session)
     struct sending test;
     if (session->view.row->paused)
         return print_failure("%s is paused; `katydid resume %s` first", name, session->view.job);
-    int status = sign_check(&session->signer, SCOPE_TRIGGER, DEFINITION_CHANNELS, NULL);
-    if (status == COMMAND_DONE)
-        status = run_order(session, TEST_WITHIN_MS, &order);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, DEFINITION_CHANNELS, NULL));
+    RETURN_IF_ERROR(run_order(session, TEST_WITHIN_MS, &order));
     session->client.waits_for_ever = true;
     session->client.awaited = "the test to be sent";
     find_sending(&session->client,
@@ -245,12 +236,9 @@ static int send_test(const struct command_line *line, struct session *session)
 
 static int test(const struct command_line *line)
 {
-    struct session session;
-    int status = open_existing(line, &session);
-    if (status == COMMAND_DONE)
-        status = send_test(line, &session);
-    session_close(&session);
-    return status;
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(open_existing(line, &session));
+    return send_test(line, &session);
 }
 
 // One that exists is changed, and keeps what it has told.
@@ -262,9 +250,7 @@ static int put_channel(struct session *session, struct job_schema_job *job)
     memcpy(name, view->job, sizeof name);
     if (view->row && !channel_is(&view->signed_.definition))
         return print_failure("there is a job %s, which is no channel; take another name", name);
-    int status = sign_check(&session->signer, SCOPE_DEFINE, DEFINITION_CHANNELS, job->definition.user);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_DEFINE, DEFINITION_CHANNELS, job->definition.user));
     if (view->row) {
         job_view_base(&session->trust, view, &base);
         job_change_keep_anchors(job, base.definition);
@@ -273,8 +259,8 @@ static int put_channel(struct session *session, struct job_schema_job *job)
         job_change_begin(&job->definition, view->dead_life + 1, sign_stamp(&session->signer));
     }
     sign_definition(&session->signer, &job->definition, session_add(session));
-    status = session_put(session);
-    return status == COMMAND_DONE ? session_find_job(session, name) : status;
+    RETURN_IF_ERROR(session_put(session));
+    return session_find_job(session, name);
 }
 
 static void print_added(const struct definition *definition)
@@ -296,24 +282,20 @@ static void print_added(const struct definition *definition)
 
 static int add(const struct command_line *line)
 {
-    struct session session = {0};
-    struct arena arena = {0};
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct job_schema_job job;
     bool is_json = command_line_has(line, "json");
-    int status = channel_read(line, &arena, &job);
-    if (status == COMMAND_DONE)
-        status = open_channel(line, &session);
-    if (status == COMMAND_DONE)
-        status = put_channel(&session, &job);
-    if (status == COMMAND_DONE && !is_json)
+    RETURN_IF_ERROR(channel_read(line, &arena, &job));
+    RETURN_IF_ERROR(open_channel(line, &session));
+    RETURN_IF_ERROR(put_channel(&session, &job));
+    if (!is_json)
         print_added(&job.definition);
-    if (status == COMMAND_DONE && session.view.row && !command_line_has(line, "no-test"))
-        status = send_test(line, &session);
-    else if (status == COMMAND_DONE && is_json)
+    if (session.view.row && !command_line_has(line, "no-test"))
+        RETURN_IF_ERROR(send_test(line, &session));
+    else if (is_json)
         document_print(json_pack("{s:s, s:n}", "name", job.definition.name, "test"));
-    session_close(&session);
-    arena_deinit(&arena);
-    return status;
+    return COMMAND_DONE;
 }
 
 static int remove_channel(const struct command_line *line)
@@ -333,7 +315,7 @@ static int remove_channel(const struct command_line *line)
 
 static int read_destination(const struct command_line *line, struct destination *ret_destination)
 {
-    struct buffer input = {0};
+    CLEANUP(buffer_deinit) struct buffer input = {0};
     const char *signed_ = command_line_argument(line, 1);
     int outcome = file_read(STDIN_FILENO, DESTINATION_ROOM, &input);
     buffer_add_u8(&input, 0);
@@ -342,7 +324,6 @@ static int read_destination(const struct command_line *line, struct destination 
     const char *fault = outcome ? strerror(-outcome) : destination_parse(to, ret_destination);
     if (!fault && ret_destination->kind == DESTINATION_EXEC && (!signed_ || strcmp(signed_, to) != 0))
         fault = "a program has to stand in the command as well";
-    buffer_deinit(&input);
     return fault ? print_failure("its destination: %s", fault) : destination_resolve(ret_destination);
 }
 
@@ -356,10 +337,9 @@ static int deliver(const struct destination *destination, const struct letter *l
     }
     if (!delivery_send(destination, letter, answer))
         return print_failure("%s", answer);
-    char *line = print_new("sent\t%s\t%s\n", answer,
-                           destination->kind == DESTINATION_HEARTBEAT ? "a heartbeat" : letter->title);
+    AUTO_FREE char *line = print_new(
+        "sent\t%s\t%s\n", answer, destination->kind == DESTINATION_HEARTBEAT ? "a heartbeat" : letter->title);
     print_lines(bytes_of_text(line));
-    free(line);
     return COMMAND_DONE;
 }
 
@@ -367,23 +347,18 @@ static int send_news(const struct command_line *line)
 {
     const char *job = getenv("KATYDID_JOB"), *told = getenv("KATYDID_NEWS");
     struct destination destination;
-    struct client client = {0};
-    struct letter letter = {0};
+    CLEANUP(client_close) struct client client = {0};
+    CLEANUP(letter_deinit) struct letter letter = {0};
     struct hash cause;
     struct news news;
     if (!job || !definition_channel_name(job) ||
         (told && (!hex_decode(told, cause.b, sizeof cause.b) || !news_decode(&cause, &news))))
         return print_usage("`notify send` is what a channel runs; `katydid notify test NAME` tries one");
-    int status = read_destination(line, &destination);
-    if (status == COMMAND_DONE)
-        status = client_open(line, &client);
-    if (status == COMMAND_DONE)
-        status = letter_write(&client, told ? &news : NULL, definition_channel_name(job), &letter);
-    client_close(&client);
-    if (status == COMMAND_DONE)
-        status = deliver(&destination, &letter);
-    letter_deinit(&letter);
-    return status;
+    RETURN_IF_ERROR(read_destination(line, &destination));
+    RETURN_IF_ERROR(client_open(line, &client));
+    RETURN_IF_ERROR(letter_write(&client, told ? &news : NULL, definition_channel_name(job), &letter));
+    client_close(&client); // delivery can be slow and needs no connection
+    return deliver(&destination, &letter);
 }
 
 static const char *find_option_of_add(const struct command_line *line)

@@ -14,15 +14,15 @@ static int put_and_tell(const struct command_line *line, struct session *session
                         struct record_id id)
 {
     const char *name = name_short_job(session->view.job);
-    int status = session_put(session);
+    RETURN_IF_ERROR(session_put(session));
     if (session->is_printing)
-        return status;
-    if (status == COMMAND_DONE && command_line_has(line, "json"))
+        return COMMAND_DONE;
+    if (command_line_has(line, "json"))
         document_print(
             json_pack("{s:s, s:s, s:o}", "name", name, "done", what, "record", document_hex(&id, sizeof id)));
-    else if (status == COMMAND_DONE)
+    else
         print_line("%s %s", what, name);
-    return status;
+    return COMMAND_DONE;
 }
 
 // Of the session's job. One that lifts others is a resume.
@@ -57,15 +57,11 @@ static int read_end(const struct command_line *line, int64_t *ret_until_ms)
 
 int commands_pause(const struct command_line *line)
 {
-    struct session session = {0};
+    CLEANUP(session_close) struct session session = {0};
     struct pause pause = {.note = command_line_find(line, "note")};
-    int status = read_end(line, &pause.until_ms);
-    if (status == COMMAND_DONE)
-        status = session_open_job(line, SCOPE_PAUSE, &session);
-    if (status == COMMAND_DONE)
-        status = put_pause(line, &session, &pause);
-    session_close(&session);
-    return status;
+    RETURN_IF_ERROR(read_end(line, &pause.until_ms));
+    RETURN_IF_ERROR(session_open_job(line, SCOPE_PAUSE, &session));
+    return put_pause(line, &session, &pause);
 }
 
 // The ids of the pauses seen: only these are lifted, so a pause made meanwhile elsewhere stays.
@@ -76,9 +72,7 @@ static int collect_pauses(const struct session *session, struct hash ids[LIMIT_L
     *ret_count = 0;
     for (size_t i = 0; i < row->pause_count && i < LIMIT_LIFTED_PAUSE_COUNT_MAX; i++) {
         struct trust_pause pause;
-        int status = trust_open_pause(&session->trust, session->view.job, row->pauses[i], &pause);
-        if (status != COMMAND_DONE)
-            return status;
+        RETURN_IF_ERROR(trust_open_pause(&session->trust, session->view.job, row->pauses[i], &pause));
         ids[(*ret_count)++] = pause.id.hash;
         trust_close_pause(&pause);
     }
@@ -87,41 +81,34 @@ static int collect_pauses(const struct session *session, struct hash ids[LIMIT_L
 
 int commands_resume(const struct command_line *line)
 {
-    struct session session;
+    CLEANUP(session_close) struct session session = {0};
     struct hash ids[LIMIT_LIFTED_PAUSE_COUNT_MAX];
     size_t count = 0;
-    int status = session_open_job(line, SCOPE_PAUSE, &session);
-    if (status == COMMAND_DONE)
-        status = collect_pauses(&session, ids, &count);
+    RETURN_IF_ERROR(session_open_job(line, SCOPE_PAUSE, &session));
+    RETURN_IF_ERROR(collect_pauses(&session, ids, &count));
     // Its own pause is no record, and its owner may be out of reach: a resume that names the definition ends
     // it. So it is with a rollout that has stopped.
     const struct definition *definition = &session.view.signed_.definition;
-    if (status == COMMAND_DONE && count == 0 &&
-        (definition->pause_after || definition->parts.kind == PARTS_ROLLING))
+    if (count == 0 && (definition->pause_after || definition->parts.kind == PARTS_ROLLING))
         ids[count++] = session.view.signed_.id.hash;
-    if (status == COMMAND_DONE && count == 0) {
+    if (count == 0) {
         print_notice("%s is not paused; nothing was done", name_short_job(session.view.job));
         if (session.is_printing)
             sign_print(NULL, 0);
-    } else if (status == COMMAND_DONE) {
-        status = put_pause(line, &session, &(struct pause){.lifts = ids, .lift_count = count});
+    } else {
+        RETURN_IF_ERROR(put_pause(line, &session, &(struct pause){.lifts = ids, .lift_count = count}));
     }
-    session_close(&session);
-    return status;
+    return COMMAND_DONE;
 }
 
 int commands_rm(const struct command_line *line)
 {
-    struct session session;
-    int status = session_open_job(line, SCOPE_DEFINE, &session);
-    if (status == COMMAND_DONE) {
-        const struct definition *definition = &session.view.signed_.definition;
-        struct removal removal = {.life = definition->life + 1, .stamp = sign_stamp(&session.signer)};
-        memcpy(removal.namespace_name, definition->namespace_name, NAME_ROOM);
-        memcpy(removal.name, definition->name, NAME_ROOM);
-        struct record_id id = sign_removal(&session.signer, &removal, session_add(&session));
-        status = put_and_tell(line, &session, "removed", id);
-    }
-    session_close(&session);
-    return status;
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(session_open_job(line, SCOPE_DEFINE, &session));
+    const struct definition *definition = &session.view.signed_.definition;
+    struct removal removal = {.life = definition->life + 1, .stamp = sign_stamp(&session.signer)};
+    memcpy(removal.namespace_name, definition->namespace_name, NAME_ROOM);
+    memcpy(removal.name, definition->name, NAME_ROOM);
+    struct record_id id = sign_removal(&session.signer, &removal, session_add(&session));
+    return put_and_tell(line, &session, "removed", id);
 }

@@ -13,12 +13,11 @@
 
 static void print_head(const struct control_queue *queue)
 {
-    struct buffer used = {0};
+    CLEANUP(buffer_deinit) struct buffer used = {0};
     turn_print_used(queue, &used);
     print_line("%s: %s (%s); %s; %u running, %s%u waiting", queue->node, queue->discipline,
                queue->is_own ? "its own" : "the fleet's", (const char *)used.data, queue->running,
                queue->frozen ? print_format("%u frozen, ", queue->frozen).text : "", queue->waiting);
-    buffer_deinit(&used);
 }
 
 static void add_turn(struct grid *grid, const struct control_turn *turn, int64_t now_ms)
@@ -37,7 +36,7 @@ static void print_node(const struct queues *queues, const struct queues_node *no
 {
     static const char *const HEADINGS[] = {"  JOB",   "STATE", ">?PRIORITY", ">WAITED",
                                            "?LENGTH", "START", "END",        "BEHIND"};
-    struct grid grid;
+    CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     for (size_t i = 0; i < node->turn_count; i++)
         add_turn(&grid, &queues->turns[node->turn_index + i], now_ms);
@@ -46,7 +45,6 @@ static void print_node(const struct queues *queues, const struct queues_node *no
         grid_print(&grid, stdout);
     if (queues_count_more(node))
         print_line("  and %llu more", (unsigned long long)queues_count_more(node));
-    grid_deinit(&grid);
 }
 
 static void print_screen(const struct queues *queues)
@@ -68,44 +66,33 @@ static int show(const struct command_line *line)
 {
     const char *names[CONTROL_NAME_COUNT_MAX];
     struct control_request request = {.kind = CONTROL_QUEUE, .names = names};
-    struct client client = {0};
-    struct queues queues = {0};
+    CLEANUP(client_close) struct client client = {0};
+    CLEANUP(queues_deinit) struct queues queues = {0};
     while (request.name_count < COUNT_OF(names) &&
            (names[request.name_count] = command_line_find_nth(line, "node", request.name_count))) {
         if (!name_is_valid(bytes_of_text(names[request.name_count++])))
             return print_usage("--node `%.80s` is no name of a node; `katydid members` lists them",
                                names[request.name_count - 1]);
     }
-    int status = option_count(line, "limit", QUEUES_LIMIT_MAX, &request.limit);
-    if (status == COMMAND_DONE)
-        status = client_open(line, &client);
-    bool is_told = status == COMMAND_DONE && queues_ask(&client, &request, &queues);
+    RETURN_IF_ERROR(option_count(line, "limit", QUEUES_LIMIT_MAX, &request.limit));
+    RETURN_IF_ERROR(client_open(line, &client));
+    bool is_told = queues_ask(&client, &request, &queues);
     if (is_told && command_line_has(line, "json"))
         document_print(queues_document(&queues, &client.end));
     else if (is_told)
         print_screen(&queues);
-    if (status == COMMAND_DONE)
-        status = client_end(&client);
-    queues_deinit(&queues);
-    client_close(&client);
-    return status;
+    return client_end(&client);
 }
 
 static int sign_setting(const struct command_line *line, const char *discipline)
 {
     struct authority_entry entry = {.change = AUTHORITY_SETTING, .setting = {DISCIPLINE_SETTING, discipline}};
-    struct session session;
-    struct key_root root = {0};
-    int status = session_open(line, &session);
-    if (status == COMMAND_DONE)
-        status = key_root_open(line, &session.trust, &root);
-    if (status == COMMAND_DONE) {
-        key_root_sign(&root, &entry, session_add(&session));
-        status = session_put(&session);
-    }
-    key_root_close(&root);
-    session_close(&session);
-    return status;
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(key_root_close) struct key_root root = {0};
+    RETURN_IF_ERROR(session_open(line, &session));
+    RETURN_IF_ERROR(key_root_open(line, &session.trust, &root));
+    key_root_sign(&root, &entry, session_add(&session));
+    return session_put(&session);
 }
 
 static int set(const struct command_line *line, const char *discipline)
@@ -118,12 +105,12 @@ static int set(const struct command_line *line, const char *discipline)
             "by `katydid agent --queue`");
     if (wrong)
         return print_usage("--set %.80s: %s", discipline, wrong);
-    int status = sign_setting(line, discipline);
-    if (status == COMMAND_DONE && command_line_has(line, "json"))
+    RETURN_IF_ERROR(sign_setting(line, discipline));
+    if (command_line_has(line, "json"))
         document_print(json_pack("{s:o}", "discipline", document_text(discipline)));
-    else if (status == COMMAND_DONE)
+    else
         print_line("the fleet's discipline is %s now; a node started with --queue keeps its own", discipline);
-    return status;
+    return COMMAND_DONE;
 }
 
 int commands_queue(const struct command_line *line)

@@ -171,32 +171,28 @@ static int await_agent(const struct command_line *line, struct restart *restart)
     return status == COMMAND_DONE ? client_ask_self(&restart->client, &reply) : status;
 }
 
+static void restart_close(struct restart *restart)
+{
+    if (restart->socket >= 0)
+        close(restart->socket);
+    free(restart->wish);
+    succession_deinit_message(&restart->offer);
+    succession_deinit_message(&restart->answer);
+    client_close(&restart->client);
+}
+
 int commands_restart(const struct command_line *line)
 {
-    struct restart restart = {.socket = -1};
+    CLEANUP(restart_close) struct restart restart = {.socket = -1};
     uint64_t begun_ms = clock_now_ms();
-    int status = client_open(line, &restart.client);
-    if (status == COMMAND_DONE)
-        status = call(&restart);
-    if (status == COMMAND_DONE)
-        status = check_versions(&restart);
-    if (status == COMMAND_DONE)
-        status = make_wish(line, &restart);
-    if (status == COMMAND_DONE)
-        status = check_options(line->table, &restart);
-    if (status == COMMAND_DONE)
-        status = take_place(&restart);
-    if (status == COMMAND_DONE)
-        status = await_agent(line, &restart);
-    if (status == COMMAND_DONE) {
-        print_done(line, &restart, clock_now_ms() - begun_ms);
-        warn(&restart);
-    }
-    if (restart.socket >= 0)
-        close(restart.socket);
-    free(restart.wish);
-    succession_deinit_message(&restart.offer);
-    succession_deinit_message(&restart.answer);
-    client_close(&restart.client);
-    return status;
+    RETURN_IF_ERROR(client_open(line, &restart.client));
+    RETURN_IF_ERROR(call(&restart));
+    RETURN_IF_ERROR(check_versions(&restart));
+    RETURN_IF_ERROR(make_wish(line, &restart));
+    RETURN_IF_ERROR(check_options(line->table, &restart));
+    RETURN_IF_ERROR(take_place(&restart));
+    RETURN_IF_ERROR(await_agent(line, &restart));
+    print_done(line, &restart, clock_now_ms() - begun_ms);
+    warn(&restart);
+    return COMMAND_DONE;
 }

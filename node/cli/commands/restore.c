@@ -92,13 +92,12 @@ static bool take_log(struct restoring *restoring)
 
 static bool take_nodes(struct restoring *restoring)
 {
-    struct buffer parcel = {0};
+    CLEANUP(buffer_deinit) struct buffer parcel = {0};
     struct bytes record;
     for (size_t at = 0; next_record(&restoring->archive, ENVELOPE_INVITE, ENVELOPE_NODE, &at, &record);)
         parcel_add(&parcel, record);
     bool holds =
         nodes_fill(buffer_view(&parcel), &restoring->session.trust.log, &restoring->session.directory);
-    buffer_deinit(&parcel);
     directory_settle_names(&restoring->session.directory);
     return holds && directory_find(&restoring->session.directory, &restoring->maker);
 }
@@ -118,9 +117,7 @@ static bool take_table(struct restoring *restoring)
 
 static int take_all(struct restoring *restoring)
 {
-    int status = archive_open(restoring->line, restoring->path, &restoring->archive);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(archive_open(restoring->line, restoring->path, &restoring->archive));
     if (!take_head(restoring) || !take_log(restoring) || !take_nodes(restoring) || !take_table(restoring))
         return print_failure("%s holds records that its fleet did not sign; do not trust it",
                              restoring->path);
@@ -135,9 +132,10 @@ static int check_seen(const struct restoring *restoring)
 {
     const struct trust *trust = &restoring->session.trust;
     struct keystore_seen seen = {0};
-    int status = keystore_exists(trust->keys) ? keystore_load_seen(trust->keys, &seen) : COMMAND_DONE;
-    if (status != COMMAND_DONE || hash_is_zero(&seen.fleet.hash))
-        return status;
+    if (keystore_exists(trust->keys))
+        RETURN_IF_ERROR(keystore_load_seen(trust->keys, &seen));
+    if (hash_is_zero(&seen.fleet.hash))
+        return COMMAND_DONE;
     if (!hash_equal(&seen.fleet.hash, &restoring->fleet.hash))
         return print_failure("the keys in %s are of another fleet; choose another place with --keys",
                              trust->keys);
@@ -153,7 +151,7 @@ static int load_key(struct restoring *restoring, struct keystore_key *ret_key)
 {
     const char *chosen = command_line_find(restoring->line, "operator");
     const struct bytes kept = find_item(&restoring->archive, ARCHIVE_KEY);
-    char *own = keystore_path(restoring->session.trust.keys, KEYSTORE_OPERATOR_FILE);
+    AUTO_FREE char *own = keystore_path(restoring->session.trust.keys, KEYSTORE_OPERATOR_FILE);
     int status;
     if (chosen || access(own, F_OK) == 0) {
         status = keystore_load(chosen ? chosen : own, ret_key);
@@ -165,20 +163,15 @@ static int load_key(struct restoring *restoring, struct keystore_key *ret_key)
             print_failure("%s has no key in it, and only an operator lets a machine in: give --operator FILE",
                           restoring->path);
     }
-    free(own);
     return status;
 }
 
 static int take_pen(struct restoring *restoring)
 {
-    struct keystore_key key = {0};
-    int status = check_seen(restoring);
-    if (status == COMMAND_DONE)
-        status = load_key(restoring, &key);
-    if (status == COMMAND_DONE)
-        status = sign_open_with(&key, &restoring->session.trust, &restoring->session.signer);
-    keystore_wipe(&key);
-    return status;
+    CLEANUP(keystore_wipe) struct keystore_key key = {0};
+    RETURN_IF_ERROR(check_seen(restoring));
+    RETURN_IF_ERROR(load_key(restoring, &key));
+    return sign_open_with(&key, &restoring->session.trust, &restoring->session.signer);
 }
 
 // ---- this machine ----
@@ -206,18 +199,17 @@ static int sign_place(struct restoring *restoring, const struct labels *own)
     record.labels = own->count ? *own : record.labels;
     memcpy(record.name, restoring->name, sizeof record.name);
     clock_entropy(record.salt, sizeof record.salt);
-    int status = nodes_check_scope(session, &record.labels);
+    RETURN_IF_ERROR(nodes_check_scope(session, &record.labels));
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
-        if (status != COMMAND_DONE || node->is_revoked || strcmp(node->name, restoring->name) != 0)
+        if (node->is_revoked || strcmp(node->name, restoring->name) != 0)
             continue;
-        status = nodes_check_scope(session, &node->labels);
-        if (status == COMMAND_DONE)
-            status = nodes_expel(session, node, false, session_add(session));
+        RETURN_IF_ERROR(nodes_check_scope(session, &node->labels));
+        RETURN_IF_ERROR(nodes_expel(session, node, false, session_add(session)));
     }
     restoring->has_expelled = former != NULL;
     const struct record_id id = nodes_sign(session, &record, session_add(session));
     (void)birth_sign_keys(&restoring->node, &id, session_add(session));
-    return status;
+    return COMMAND_DONE;
 }
 
 static int take_place(struct restoring *restoring)
@@ -230,18 +222,16 @@ static int take_place(struct restoring *restoring)
     restoring->node.fleet = restoring->fleet;
     const struct public_key key = agent_keys_node_key(&restoring->node);
     restoring->self = node_id_of(&key);
-    int status = option_name(restoring->line, "name", restoring->name);
-    if (status == COMMAND_DONE)
-        status = option_labels(restoring->line, &restoring->arena, &labels);
-    if (status == COMMAND_DONE)
-        status = sign_place(restoring, &labels);
-    for (size_t i = 0; status == COMMAND_DONE && i < session->record_count; i++) {
+    RETURN_IF_ERROR(option_name(restoring->line, "name", restoring->name));
+    RETURN_IF_ERROR(option_labels(restoring->line, &restoring->arena, &labels));
+    RETURN_IF_ERROR(sign_place(restoring, &labels));
+    for (size_t i = 0; i < session->record_count; i++) {
         int outcome =
             directory_add(&session->directory, &session->trust.log, buffer_view(&session->records[i]));
         if (outcome)
-            status = print_failure("this machine cannot be let in: %s", directory_outcome_text(outcome));
+            return print_failure("this machine cannot be let in: %s", directory_outcome_text(outcome));
     }
-    return status;
+    return COMMAND_DONE;
 }
 
 // ---- to disk ----
@@ -250,11 +240,11 @@ static int take_place(struct restoring *restoring)
 // call all of it missed, and catch up.
 static void sign_cursors(struct restoring *restoring, const struct table_job *job)
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition definition;
     struct ledger_cursor cursors[LIMIT_TRIGGER_COUNT_MAX];
     struct envelope_signer signer = agent_keys_signer(&restoring->node);
-    struct buffer body = {0}, envelope = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     table_record_definition(job->active, &arena, &definition);
     for (size_t i = 0; i < definition.trigger_count; i++) {
         cursors[i] = (struct ledger_cursor){.life = job->life,
@@ -272,9 +262,6 @@ static void sign_cursors(struct restoring *restoring, const struct table_job *jo
         parcel_add(&restoring->cursors, buffer_view(&envelope));
     }
     sodium_memzero(&signer, sizeof signer);
-    buffer_deinit(&body);
-    buffer_deinit(&envelope);
-    arena_deinit(&arena);
 }
 
 static void pack_table(struct restoring *restoring)
@@ -314,20 +301,15 @@ static int save_key(const struct restoring *restoring)
     const char *keys = restoring->session.trust.keys;
     if (!restoring->key.text[0])
         return COMMAND_DONE;
-    char *path = keystore_path(keys, KEYSTORE_OPERATOR_FILE);
-    int status = keystore_prepare(keys);
-    if (status == COMMAND_DONE)
-        status = keystore_write(path, &restoring->key);
-    free(path);
-    return status;
+    AUTO_FREE char *path = keystore_path(keys, KEYSTORE_OPERATOR_FILE);
+    RETURN_IF_ERROR(keystore_prepare(keys));
+    return keystore_write(path, &restoring->key);
 }
 
 static int save(struct restoring *restoring, const struct agent_dir *dir)
 {
     const struct birth_known known = {&restoring->session.trust.log, &restoring->session.directory};
-    int status = save_key(restoring);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(save_key(restoring));
     pack_table(restoring);
     pack_history(restoring);
     return birth_save_member(dir, &known, &restoring->node, &restoring->records, (struct bytes){0});
@@ -352,7 +334,7 @@ static json_t *list_missing(struct restoring *restoring)
 
 static void print_missing(json_t *names)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     for (size_t i = 0; i < json_array_size(names); i++)
         buffer_add_format(&text, " %s", json_string_value(json_array_get(names, i)));
     if (text.size) {
@@ -360,12 +342,11 @@ static void print_missing(json_t *names)
         print_line("           one that still runs: katydid rejoin ADDRESS");
         print_line("           one that is gone:    katydid invite --replace NAME");
     }
-    buffer_deinit(&text);
 }
 
 static void print_screen(const struct restoring *restoring, json_t *missing, const char *directory)
 {
-    char *advice = service_advice(restoring->line, directory);
+    AUTO_FREE char *advice = service_advice(restoring->line, directory);
     print_line("fleet %s is back: %s", restoring->session.trust.log.genesis.name,
                inventory_print(&restoring->inventory).text);
     print_line("backup     made %s; what was due since counts as missed",
@@ -378,12 +359,11 @@ static void print_screen(const struct restoring *restoring, json_t *missing, con
     print_missing(missing);
     if (advice)
         print_line("next       %s", advice);
-    free(advice);
 }
 
 static void print_back(struct restoring *restoring, const char *directory)
 {
-    json_t *missing = list_missing(restoring);
+    json_auto_t *missing = list_missing(restoring);
     inventory_count(&restoring->inventory, &restoring->session.trust.log, &restoring->table);
     restoring->inventory.machines = json_array_size(missing) + 1;
     if (command_line_has(restoring->line, "json")) {
@@ -399,18 +379,16 @@ static void print_back(struct restoring *restoring, const char *directory)
     } else {
         print_screen(restoring, missing, directory);
     }
-    json_decref(missing);
 }
 
 static int settle(struct restoring *restoring)
 {
     struct agent_dir dir;
-    char *path = place_dir(restoring->line);
+    AUTO_FREE char *path = place_dir(restoring->line);
     int status = agent_dir_create(&dir, path) ? print_failure("%s", dir.why) : save(restoring, &dir);
     if (status == COMMAND_DONE)
         print_back(restoring, path);
     agent_dir_close(&dir);
-    free(path);
     return status;
 }
 

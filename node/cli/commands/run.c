@@ -31,11 +31,11 @@
 
 static int read_within(const struct command_line *line, uint64_t *ret_ms)
 {
-    int status = option_duration(line, "within", ret_ms);
-    if (status == COMMAND_DONE && (*ret_ms == 0 || *ret_ms > WITHIN_MS_MAX))
+    RETURN_IF_ERROR(option_duration(line, "within", ret_ms));
+    if (*ret_ms == 0 || *ret_ms > WITHIN_MS_MAX)
         return print_usage("--within %s: more than nothing and at most 7d",
                            command_line_find(line, "within"));
-    return status;
+    return COMMAND_DONE;
 }
 
 // Of a deleted job runs may still live: then the order names the life that ended.
@@ -94,16 +94,15 @@ static int read_range(const struct command_line *line, struct past *past)
 {
     if (command_line_has(line, "wait"))
         return print_usage("--wait: it waits for one run; `katydid runs` shows how those of a range go");
-    int status = read_time(line, "from", past->preview.zone.zone, &past->from_ms);
-    if (status == COMMAND_DONE)
-        status = read_time(line, "until", past->preview.zone.zone, &past->until_ms);
-    if (status == COMMAND_DONE && past->until_ms < past->from_ms)
+    RETURN_IF_ERROR(read_time(line, "from", past->preview.zone.zone, &past->from_ms));
+    RETURN_IF_ERROR(read_time(line, "until", past->preview.zone.zone, &past->until_ms));
+    if (past->until_ms < past->from_ms)
         return print_usage("--until lies before --from");
-    if (status == COMMAND_DONE && past->until_ms > clock_wall_ms())
+    if (past->until_ms > clock_wall_ms())
         return print_usage("--until lies ahead; what is to come runs by itself");
     if (past->until_ms % 1000 == 0) // a due time within the second that `runs` shows
         past->until_ms = MIN_OF(past->until_ms + 999, clock_wall_ms());
-    return status;
+    return COMMAND_DONE;
 }
 
 static uint64_t count_dues(const struct past *past)
@@ -179,8 +178,7 @@ static int order_all(struct session *session, const struct past *past, struct or
                      size_t *ret_count)
 {
     struct record_id id;
-    int status = COMMAND_DONE;
-    for (size_t i = 0; i < past->count && status == COMMAND_DONE; i++) {
+    for (size_t i = 0; i < past->count; i++) {
         size_t first = i;
         if (!past->dues[i].is_wanted)
             continue;
@@ -189,26 +187,31 @@ static int order_all(struct session *session, const struct past *past, struct or
         *ret_count += i + 1 - first;
         order->from_ms = past->dues[first].due_ms;
         order->until_ms = past->dues[i].due_ms;
-        status = put_order(session, order, &id);
+        RETURN_IF_ERROR(put_order(session, order, &id));
         json_array_append_new(ids, document_hex(&id, sizeof id));
     }
-    return status;
+    return COMMAND_DONE;
 }
 
 static int order_past(const struct command_line *line, struct session *session, const struct past *past,
                       struct order *order)
 {
     const char *job = name_short_job(session->view.job);
-    json_t *ids = json_array();
+    json_auto_t *ids = json_array();
     size_t count = 0;
-    int status = order_all(session, past, order, ids, &count);
-    if (status == COMMAND_DONE && command_line_has(line, "json"))
+    RETURN_IF_ERROR(order_all(session, past, order, ids, &count));
+    if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:I, s:O}", "name", job, "count", (json_int_t)count, "orders", ids));
-    else if (status == COMMAND_DONE)
+    else
         print_line("asked for %zu run%s of %s, one after another; `katydid runs %s` shows them", count,
                    count == 1 ? "" : "s", job, job);
-    json_decref(ids);
-    return status;
+    return COMMAND_DONE;
+}
+
+static void past_free(struct past **past)
+{
+    preview_close(&(*past)->preview);
+    free(*past);
 }
 
 // `order` is an order to run the job now. One is signed for each stretch of due times; with --missing there
@@ -216,28 +219,23 @@ static int order_past(const struct command_line *line, struct session *session, 
 static int run_past(const struct command_line *line, struct session *session, struct order *order)
 {
     const struct job_view *view = &session->view;
-    struct past *past = base_alloc(1, sizeof *past);
+    CLEANUP(past_free) struct past *past = base_alloc(1, sizeof *past);
     struct preview_error error;
-    int status = COMMAND_DONE;
     const struct definition *definition = &view->signed_.definition;
     if (preview_open_definition(definition, job_time_zone_name(definition), &past->preview, &error))
-        status = print_failure("trigger %zu: %s", error.index + 1, error.error.text);
-    if (status == COMMAND_DONE)
-        status = read_range(line, past);
-    if (status == COMMAND_DONE)
-        status = list_dues(name_short_job(view->job), past);
-    if (status == COMMAND_DONE && command_line_has(line, "missing"))
-        status = find_missing(&session->client, view->job, past);
-    if (status == COMMAND_DONE && count_stretches(past) == 0)
+        return print_failure("trigger %zu: %s", error.index + 1, error.error.text);
+    RETURN_IF_ERROR(read_range(line, past));
+    RETURN_IF_ERROR(list_dues(name_short_job(view->job), past));
+    if (command_line_has(line, "missing"))
+        RETURN_IF_ERROR(find_missing(&session->client, view->job, past));
+    if (count_stretches(past) == 0)
         print_notice("nothing is missing: all of it ended well");
-    else if (status == COMMAND_DONE && count_stretches(past) > ORDER_COUNT_MAX)
-        status = print_failure("what is missing lies in %zu stretches, and at most %d are ordered at once",
-                               count_stretches(past), ORDER_COUNT_MAX);
-    else if (status == COMMAND_DONE)
-        status = order_past(line, session, past, order);
-    preview_close(&past->preview);
-    free(past);
-    return status;
+    else if (count_stretches(past) > ORDER_COUNT_MAX)
+        return print_failure("what is missing lies in %zu stretches, and at most %d are ordered at once",
+                             count_stretches(past), ORDER_COUNT_MAX);
+    else
+        return order_past(line, session, past, order);
+    return COMMAND_DONE;
 }
 
 // ---- run ----
@@ -301,7 +299,7 @@ static int wait_for_end(struct client *client, const struct record_id *order, js
 {
     const struct print_text id = print_hex(order, HASH_SIZE);
     struct control_reply reply;
-    struct part_rows ends = {0}, parts = {0};
+    CLEANUP(part_rows_deinit) struct part_rows ends = {0}, parts = {0};
     client->waits_for_ever = true;
     client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
@@ -310,10 +308,7 @@ static int wait_for_end(struct client *client, const struct record_id *order, js
             row->part_text = row->node[0] ? row->node : row->owner; // what never started has no node
         part_rows_add(row->is_part ? &parts : &ends, row);
     }
-    int status = ends.count ? show_end(&ends, &parts, document) : client_end(client);
-    part_rows_deinit(&ends);
-    part_rows_deinit(&parts);
-    return status;
+    return ends.count ? show_end(&ends, &parts, document) : client_end(client);
 }
 
 static int run(const struct command_line *line, struct session *session, uint64_t within_ms)
@@ -323,13 +318,11 @@ static int run(const struct command_line *line, struct session *session, uint64_
     struct order order = new_order(ORDER_RUN, view, within_ms);
     struct order_options options;
     struct record_id id;
-    int status = order_options_read(line, session, &options, &order);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(order_options_read(line, session, &options, &order));
     if (command_line_has(line, "from") || command_line_has(line, "until") ||
         command_line_has(line, "missing"))
         return run_past(line, session, &order);
-    status = put_order(session, &order, &id);
+    int status = put_order(session, &order, &id);
     if (status != COMMAND_DONE || session->is_printing)
         return status;
     json_t *document = is_json ? json_pack("{s:s, s:o}", "name", name_short_job(view->job), "order",
@@ -347,21 +340,17 @@ static int run(const struct command_line *line, struct session *session, uint64_
 
 int commands_run(const struct command_line *line)
 {
-    struct session session = {0};
+    CLEANUP(session_close) struct session session = {0};
     uint64_t within_ms = WITHIN_MS_DEFAULT;
     if (command_line_has(line, "print-records") &&
         (command_line_has(line, "wait") || command_line_has(line, "from")))
         return print_usage("--print-records goes neither with --wait nor with --from");
-    int status = read_within(line, &within_ms);
-    if (status == COMMAND_DONE)
-        status = session_open_job(line, SCOPE_TRIGGER, &session);
-    if (status == COMMAND_DONE && session.view.row->paused)
-        status = print_failure("%s is paused; `katydid resume %s` first", name_short_job(session.view.job),
-                               name_short_job(session.view.job));
-    if (status == COMMAND_DONE)
-        status = run(line, &session, within_ms);
-    session_close(&session);
-    return status;
+    RETURN_IF_ERROR(read_within(line, &within_ms));
+    RETURN_IF_ERROR(session_open_job(line, SCOPE_TRIGGER, &session));
+    if (session.view.row->paused)
+        return print_failure("%s is paused; `katydid resume %s` first", name_short_job(session.view.job),
+                             name_short_job(session.view.job));
+    return run(line, &session, within_ms);
 }
 
 // ---- cancel ----
@@ -374,9 +363,7 @@ static int cancel(const struct command_line *line, struct session *session, cons
     struct order order = new_order(ORDER_CANCEL, view, WITHIN_MS_DEFAULT);
     if (meant)
         order.run = *meant;
-    int status = put_order(session, &order, &record_id);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(put_order(session, &order, &record_id));
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:o, s:o}", "name", name_short_job(view->job), "run",
                                  document_text_or_null(id.text), "order",
@@ -402,33 +389,27 @@ static int open_job(struct session *session, const char *job)
 {
     const struct job_view *view = &session->view;
     char namespace_name[NAME_ROOM], name[NAME_ROOM];
-    int status = session_find_job(session, job);
-    if (status == COMMAND_DONE && !view->row && !view->dead_life)
+    RETURN_IF_ERROR(session_find_job(session, job));
+    if (!view->row && !view->dead_life)
         return client_end(&session->client); // which says so
-    if (status == COMMAND_DONE && name_split_job(view->job, namespace_name, name))
-        status = sign_check(&session->signer, SCOPE_TRIGGER, namespace_name, NULL);
-    return status;
+    if (name_split_job(view->job, namespace_name, name))
+        RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, namespace_name, NULL));
+    return COMMAND_DONE;
 }
 
 int commands_cancel(const struct command_line *line)
 {
-    struct session session = {0};
+    CLEANUP(session_close) struct session session = {0};
     struct run_ref ref = {0};
     struct control_run row = {0};
-    int status = session_open_signing(line, &session);
-    if (status == COMMAND_DONE)
-        status = run_ref_resolve(&session.client, command_line_argument(line, 0), &ref);
-    if (status == COMMAND_DONE && ref.run[0]) {
-        status = run_ref_find(&session.client, &ref, &row);
-        if (status == COMMAND_DONE)
-            snprintf(ref.job, sizeof ref.job, "%s", row.job);
+    RETURN_IF_ERROR(session_open_signing(line, &session));
+    RETURN_IF_ERROR(run_ref_resolve(&session.client, command_line_argument(line, 0), &ref));
+    if (ref.run[0]) {
+        RETURN_IF_ERROR(run_ref_find(&session.client, &ref, &row));
+        snprintf(ref.job, sizeof ref.job, "%s", row.job);
     }
-    if (status == COMMAND_DONE)
-        status = open_job(&session, ref.job);
-    if (status == COMMAND_DONE && has_ended(&row, &session.view))
-        status = print_failure("run %s has ended already: %s", ref.run, ledger_status_text(row.status));
-    if (status == COMMAND_DONE)
-        status = cancel(line, &session, ref.run[0] ? &row.run : NULL);
-    session_close(&session);
-    return status;
+    RETURN_IF_ERROR(open_job(&session, ref.job));
+    if (has_ended(&row, &session.view))
+        return print_failure("run %s has ended already: %s", ref.run, ledger_status_text(row.status));
+    return cancel(line, &session, ref.run[0] ? &row.run : NULL);
 }

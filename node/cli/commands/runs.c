@@ -186,7 +186,7 @@ static void print_grid(struct list *list)
         list->is_long ? "JOB" : "~JOB",  due.text, "OUTCOME", "NODE", list->is_long ? "LATE" : "?LATE",
         list->is_long ? "TOOK" : "?TOOK"};
     size_t count = 0;
-    struct grid grid;
+    CLEANUP(grid_deinit) struct grid grid = {0};
     while (headings[count])
         count++;
     for (size_t i = 0; list->is_long && i < COUNT_OF(USAGE); i++)
@@ -206,7 +206,6 @@ static void print_grid(struct list *list)
             add_row(list, &list->runs.rows[i], &grid);
     if (list->runs.count)
         grid_print(&grid, stdout);
-    grid_deinit(&grid);
 }
 
 static void print_document(const struct list *list, const struct control_reply *end)
@@ -230,8 +229,8 @@ static int read_request(const struct command_line *line, const struct list *list
     struct typed_time_context context = {list->zone.zone, clock_wall_ms(), TYPED_TIME_PAST};
     request->failed = command_line_has(line, "failed");
     request->duplicates = command_line_has(line, "duplicates");
-    int status = option_time(line, "since", &context, &request->since_ms);
-    return status == COMMAND_DONE ? option_count(line, "limit", LIMIT_MAX, &request->limit) : status;
+    RETURN_IF_ERROR(option_time(line, "since", &context, &request->since_ms));
+    return option_count(line, "limit", LIMIT_MAX, &request->limit);
 }
 
 static int show(const struct command_line *line, struct client *client, struct control_request *request,

@@ -65,9 +65,9 @@ PRINTF_LIKE(2, 3) static void say(const struct service *service, const char *for
 // True when it went well. `said` gets what it wrote, as one line. Root may have come by su, without sbin.
 static bool try_shell(const char *command, struct buffer *said)
 {
-    char *whole = print_new("PATH=\"$PATH:/usr/sbin:/usr/bin:/sbin:/bin\"; { %s; } </dev/null 2>&1", command);
+    AUTO_FREE char *whole =
+        print_new("PATH=\"$PATH:/usr/sbin:/usr/bin:/sbin:/bin\"; { %s; } </dev/null 2>&1", command);
     FILE *output = popen(whole, "re");
-    free(whole);
     for (int letter; output && (letter = fgetc(output)) != EOF;)
         if (said->size < SAID_SIZE_MAX)
             buffer_add_u8(said, letter == '\n' ? ' ' : (uint8_t)letter);
@@ -79,19 +79,15 @@ static bool try_shell(const char *command, struct buffer *said)
 
 static bool holds(const char *command)
 {
-    struct buffer said = {0};
-    bool is_true = try_shell(command, &said);
-    buffer_deinit(&said);
-    return is_true;
+    CLEANUP(buffer_deinit) struct buffer said = {0};
+    return try_shell(command, &said);
 }
 
 static int run_shell(const char *command, const char *failure)
 {
-    struct buffer said = {0};
-    int status =
-        try_shell(command, &said) ? COMMAND_DONE : print_failure("%s: %s", failure, (const char *)said.data);
-    buffer_deinit(&said);
-    return status;
+    CLEANUP(buffer_deinit) struct buffer said = {0};
+    return try_shell(command, &said) ? COMMAND_DONE
+                                     : print_failure("%s: %s", failure, (const char *)said.data);
 }
 
 // ---- files ----
@@ -100,13 +96,11 @@ static int run_shell(const char *command, const char *failure)
 static bool is_installed(const char *path, struct bytes content)
 {
     struct stat status;
-    struct buffer there = {0};
+    CLEANUP(buffer_deinit) struct buffer there = {0};
     if (lstat(path, &status) != 0 || status.st_uid != 0 ||
         (status.st_mode & ~(mode_t)S_IWUSR) != (S_IFREG | 0555))
         return false;
-    bool has = file_load(path, content.size, &there) == 0 && bytes_equal(buffer_view(&there), content);
-    buffer_deinit(&there);
-    return has;
+    return file_load(path, content.size, &there) == 0 && bytes_equal(buffer_view(&there), content);
 }
 
 // Replaces the file atomically, so the binary of a running program is never overwritten in place.
@@ -125,10 +119,9 @@ static int find_directory(struct service *service)
 {
     char here[PATH_MAX] = "", *given = place_dir(service->line);
     bool is_relative = given[0] != '/' && getcwd(here, sizeof here);
-    char *whole = print_new("%s%s%s", here, is_relative ? "/" : "", given);
+    AUTO_FREE char *whole = print_new("%s%s%s", here, is_relative ? "/" : "", given);
     snprintf(service->directory, sizeof service->directory, "%s", whole);
     free(given);
-    free(whole);
     if (!manager_is_plain_path(service->directory))
         return print_failure("%s cannot stand in the file of a service: choose a --dir of letters, digits "
                              "and / . _ + -",
@@ -163,11 +156,8 @@ static void find_program(struct service *service)
 static int open_service(const struct command_line *line, const char *manager, struct service *ret_service)
 {
     *ret_service = (struct service){.line = line, .is_quiet = command_line_has(line, "json")};
-    int status = find_manager(ret_service, manager);
-    if (status == COMMAND_DONE)
-        status = find_directory(ret_service);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(find_manager(ret_service, manager));
+    RETURN_IF_ERROR(find_directory(ret_service));
     if (geteuid() != 0)
         return print_failure("only root makes and removes services: type it again with sudo in front");
     if (manager_has_foreign_file(ret_service->manager))
@@ -185,12 +175,9 @@ static bool is_managed(const struct service *service)
 
 static bool has_node(const struct service *service)
 {
-    char *pin = print_new("%s/runner/pin", service->directory);
-    char *left = print_new("%s/runner/left", service->directory);
-    bool has = access(pin, F_OK) == 0 && access(left, F_OK) != 0;
-    free(pin);
-    free(left);
-    return has;
+    AUTO_FREE char *pin = print_new("%s/runner/pin", service->directory);
+    AUTO_FREE char *left = print_new("%s/runner/left", service->directory);
+    return access(pin, F_OK) == 0 && access(left, F_OK) != 0;
 }
 
 static bool has_agent(const struct service *service)
@@ -225,10 +212,9 @@ static int make_user(const struct service *service)
 {
     if (getpwnam(AGENT_DIR_NETWORK_USER))
         return COMMAND_DONE;
-    int status = run_shell(MAKE_USER, "the system user katydid cannot be made");
-    if (status == COMMAND_DONE)
-        say(service, "made the system user katydid");
-    return status;
+    RETURN_IF_ERROR(run_shell(MAKE_USER, "the system user katydid cannot be made"));
+    say(service, "made the system user katydid");
+    return COMMAND_DONE;
 }
 
 // Of a node that is older than the user. Not while its agent runs.
@@ -246,16 +232,15 @@ static int hand_over_net(const struct service *service)
 
 static int put_program(const struct service *service)
 {
-    struct buffer own = {0};
+    CLEANUP(buffer_deinit) struct buffer own = {0};
     int error = file_load("/proc/self/exe", SIZE_MAX - 1, &own);
-    int status = error ? print_failure("this program cannot be read: %s", strerror(-error)) : COMMAND_DONE;
-    if (!error && !is_installed(service->program, buffer_view(&own))) {
-        status = put_file(service->program, buffer_view(&own), 0755);
-        if (status == COMMAND_DONE)
-            say(service, "copied this program to %s", service->program);
+    if (error)
+        return print_failure("this program cannot be read: %s", strerror(-error));
+    if (!is_installed(service->program, buffer_view(&own))) {
+        RETURN_IF_ERROR(put_file(service->program, buffer_view(&own), 0755));
+        say(service, "copied this program to %s", service->program);
     }
-    buffer_deinit(&own);
-    return status;
+    return COMMAND_DONE;
 }
 
 // A convenience: nothing fails for want of it.
@@ -265,9 +250,8 @@ static void put_completion(const struct service *service)
         access("/usr/share/bash-completion/completions/katydid", F_OK) == 0 ||
         file_make_above(COMPLETION, 0755) != 0)
         return;
-    char *command = print_new("%s completion bash > " COMPLETION, service->program);
+    AUTO_FREE char *command = print_new("%s completion bash > " COMPLETION, service->program);
     (void)holds(command);
-    free(command);
 }
 
 // Also where there is no needrestart yet. One of the machine's owner stays.
@@ -287,12 +271,10 @@ static int put_unit(const struct service *service)
     if (manager_has_package(manager) && strcmp(service->program, PACKAGED_PROGRAM) == 0 &&
         strcmp(service->directory, PLACE_SYSTEM_DIR) == 0 && access(manager->file, F_OK) != 0)
         return COMMAND_DONE;
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     manager_write(manager, service->program, service->directory, &text);
-    int status = put_file(manager->file, buffer_view(&text), manager->mode);
-    buffer_deinit(&text);
-    return status == COMMAND_DONE ? run_shell(manager->notice, "the service manager does not read it")
-                                  : status;
+    RETURN_IF_ERROR(put_file(manager->file, buffer_view(&text), manager->mode));
+    return run_shell(manager->notice, "the service manager does not read it");
 }
 
 // Only systemd waits by itself.
@@ -313,15 +295,13 @@ static bool await_agent(const struct service *service)
 
 static int go_over(const struct service *service)
 {
-    struct buffer said = {0};
-    char *command = print_new("%s restart --dir %s", service->program, service->directory);
+    CLEANUP(buffer_deinit) struct buffer said = {0};
+    AUTO_FREE char *command = print_new("%s restart --dir %s", service->program, service->directory);
     bool is_done = try_shell(command, &said);
     if (is_done)
         say(service, "%s", (const char *)said.data);
     else
         print_failure("installed, but the agent is the one of before; %s", (const char *)said.data);
-    free(command);
-    buffer_deinit(&said);
     return is_done ? COMMAND_DONE : COMMAND_FAILED;
 }
 
@@ -341,25 +321,16 @@ static int start(struct service *service)
 
 static int install(struct service *service)
 {
-    int status = check_same_node(service);
-    if (status == COMMAND_DONE)
-        status = check_not_by_hand(service);
-    if (status == COMMAND_DONE)
-        status = make_user(service);
-    if (status == COMMAND_DONE && has_node(service))
-        status = hand_over_net(service);
-    if (status == COMMAND_DONE)
-        status = put_program(service);
-    if (status == COMMAND_DONE)
-        status = put_unit(service);
-    if (status == COMMAND_DONE)
-        status = put_hook(service);
-    if (status == COMMAND_DONE)
-        status = run_shell(service->manager->enable, "the service cannot be enabled");
-    if (status == COMMAND_DONE)
-        status = start(service);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(check_same_node(service));
+    RETURN_IF_ERROR(check_not_by_hand(service));
+    RETURN_IF_ERROR(make_user(service));
+    if (has_node(service))
+        RETURN_IF_ERROR(hand_over_net(service));
+    RETURN_IF_ERROR(put_program(service));
+    RETURN_IF_ERROR(put_unit(service));
+    RETURN_IF_ERROR(put_hook(service));
+    RETURN_IF_ERROR(run_shell(service->manager->enable, "the service cannot be enabled"));
+    RETURN_IF_ERROR(start(service));
     put_completion(service);
     if (service->manager->warning)
         say(service, "%s", service->manager->warning);
@@ -378,10 +349,9 @@ int service_prepare(const struct command_line *line)
     struct service service;
     if (!command_line_has(line, "service"))
         return COMMAND_DONE;
-    int status = open_service(line, NULL, &service);
-    if (status == COMMAND_DONE)
-        status = check_same_node(&service);
-    return status == COMMAND_DONE ? make_user(&service) : status;
+    RETURN_IF_ERROR(open_service(line, NULL, &service));
+    RETURN_IF_ERROR(check_same_node(&service));
+    return make_user(&service);
 }
 
 int service_finish(const struct command_line *line)
@@ -423,15 +393,12 @@ static int remove_service(struct service *service)
     const struct manager *manager = service->manager;
     if (access(manager->file, F_OK) != 0 && !manager_has_package(manager))
         return print_status(COMMAND_NOT_FOUND, "there is no service katydid here; nothing was changed");
-    int status = run_shell(manager->disable, "the service cannot be disabled");
-    if (status == COMMAND_DONE && is_managed(service))
-        status = run_shell(manager->stop, "the service cannot be stopped");
-    if (status == COMMAND_DONE && unlink(manager->file) != 0 && errno != ENOENT)
-        status = print_failure("%s cannot be removed: %s", manager->file, strerror(errno));
-    if (status == COMMAND_DONE)
-        status = run_shell(manager->notice, "the service manager does not forget it");
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(run_shell(manager->disable, "the service cannot be disabled"));
+    if (is_managed(service))
+        RETURN_IF_ERROR(run_shell(manager->stop, "the service cannot be stopped"));
+    if (unlink(manager->file) != 0 && errno != ENOENT)
+        return print_failure("%s cannot be removed: %s", manager->file, strerror(errno));
+    RETURN_IF_ERROR(run_shell(manager->notice, "the service manager does not forget it"));
     unlink(COMPLETION);
     (void)holds("grep -q '" MANAGER_MARK "' " HOOK " && rm " HOOK " && rmdir " HOOKS " /etc/needrestart");
     say(service, "the service katydid is stopped and removed; the program and the user katydid stay");
@@ -444,21 +411,18 @@ static int remove_service(struct service *service)
 static int show(const struct command_line *line, const char *manager)
 {
     struct service service = {.line = line, .directory = PLACE_SYSTEM_DIR};
-    struct buffer text = {0};
-    int status = find_manager(&service, manager);
-    if (status == COMMAND_DONE && service.manager == manager_find("procd"))
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    RETURN_IF_ERROR(find_manager(&service, manager));
+    if (service.manager == manager_find("procd"))
         strcpy(service.directory, PLACE_OPENWRT_DIR);
-    if (status == COMMAND_DONE && command_line_has(line, "dir"))
-        status = find_directory(&service);
-    if (status != COMMAND_DONE)
-        return status;
+    if (command_line_has(line, "dir"))
+        RETURN_IF_ERROR(find_directory(&service));
     manager_write(service.manager, PACKAGED_PROGRAM, service.directory, &text);
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:o}", "manager", service.manager->name, "text",
                                  document_bytes(buffer_view(&text))));
     else
         print_lines(buffer_view(&text));
-    buffer_deinit(&text);
     return COMMAND_DONE;
 }
 
@@ -474,12 +438,11 @@ int commands_service(const struct command_line *line)
             "service %s: there are install, remove and show; `katydid restart` starts the agent "
             "anew, and the service manager stops it",
             action);
-    int status = open_service(line, manager, &service);
-    if (status == COMMAND_DONE)
-        status = installs ? install(&service) : remove_service(&service);
-    if (status == COMMAND_DONE && service.is_quiet)
+    RETURN_IF_ERROR(open_service(line, manager, &service));
+    RETURN_IF_ERROR(installs ? install(&service) : remove_service(&service));
+    if (service.is_quiet)
         document_print(json_pack("{s:s, s:b, s:b, s:s, s:s}", "manager", service.manager->name, "installed",
                                  installs, "runs", service.runs, "program", service.program, "dir",
                                  service.directory));
-    return status;
+    return COMMAND_DONE;
 }

@@ -47,25 +47,23 @@ static struct print_text time_of(const struct shown *shown, int64_t at_ms)
 // Only what is too long is touched: blanks and tabs mean something in a command.
 static void print_fitting(struct bytes line)
 {
-    char *text = print_new("%.*s", (int)line.size - 1, (const char *)line.data);
+    AUTO_FREE char *text = print_new("%.*s", (int)line.size - 1, (const char *)line.data);
     size_t indent = strspn(text, " ");
     if (terminal_width(text) > terminal_columns(stdout))
         wrap_line(print_format("%*s", (int)indent, "").text, text + indent, indent + 4);
     else
         print_lines(line);
-    free(text);
 }
 
 static void print_definition(const struct definition *definition, const char *name)
 {
-    struct buffer yaml = {0};
+    CLEANUP(buffer_deinit) struct buffer yaml = {0};
     job_yaml_print_brief(definition, name, &yaml);
     for (size_t at = 0, size; at < yaml.size; at += size) {
         const uint8_t *end = memchr(yaml.data + at, '\n', yaml.size - at);
         size = (size_t)(end - yaml.data) + 1 - at;
         print_fitting(bytes_of(yaml.data + at, size));
     }
-    buffer_deinit(&yaml);
 }
 
 static void print_signature(const struct shown *shown)
@@ -100,9 +98,7 @@ static int show_pauses(const struct shown *shown, json_t *list)
     const struct control_job *row = shown->view->row;
     for (size_t i = 0; i < row->pause_count; i++) {
         struct trust_pause pause;
-        int status = trust_open_pause(shown->trust, shown->view->job, row->pauses[i], &pause);
-        if (status != COMMAND_DONE)
-            return status;
+        RETURN_IF_ERROR(trust_open_pause(shown->trust, shown->view->job, row->pauses[i], &pause));
         if (list)
             json_array_append_new(list, pause_document(&pause));
         else
@@ -123,14 +119,12 @@ static void print_conflict(const struct shown *shown, const struct trust_definit
 
 static json_t *definition_document(const struct trust_definition *signed_, const char *name)
 {
-    struct buffer yaml = {0};
+    CLEANUP(buffer_deinit) struct buffer yaml = {0};
     job_yaml_print(&signed_->definition, name, &yaml);
-    json_t *object = json_pack(
+    return json_pack(
         "{s:o, s:o, s:o, s:o, s:o}", "record", document_hex(&signed_->id, sizeof signed_->id), "version",
         document_number(signed_->definition.version), "by", document_text(signed_->signer), "at",
         document_time(stamp_wall_ms(signed_->definition.stamp)), "yaml", document_bytes(buffer_view(&yaml)));
-    buffer_deinit(&yaml);
-    return object;
 }
 
 // Into `list`; NULL: they are printed.
@@ -139,9 +133,7 @@ static int show_conflicts(const struct shown *shown, json_t *list)
     const struct control_job *row = shown->view->row;
     for (size_t i = 0; i < row->conflict_count; i++) {
         struct trust_definition other;
-        int status = trust_open_definition(shown->trust, shown->view->job, row->conflicts[i], &other);
-        if (status != COMMAND_DONE)
-            return status;
+        RETURN_IF_ERROR(trust_open_definition(shown->trust, shown->view->job, row->conflicts[i], &other));
         if (list)
             json_array_append_new(list, definition_document(&other, name_short_job(shown->view->job)));
         else
@@ -175,39 +167,31 @@ static int print_job(const struct shown *shown)
     print_signature(shown);
     if (row->problem[0])
         wrap_field("problem   ", "%s", reason_text(row->problem).text);
-    int status = show_pauses(shown, NULL);
-    return status == COMMAND_DONE ? show_conflicts(shown, NULL) : status;
+    RETURN_IF_ERROR(show_pauses(shown, NULL));
+    return show_conflicts(shown, NULL);
 }
 
 static int print_document(const struct shown *shown)
 {
-    json_t *object = reply_json(&shown->view->reply, NULL), *pauses = json_array(), *conflicts = json_array();
+    json_auto_t *object = reply_json(&shown->view->reply, NULL);
+    json_t *pauses = json_array(), *conflicts = json_array();
     json_object_set_new(object, "definition",
                         definition_document(&shown->view->signed_, name_short_job(shown->view->job)));
     json_object_set_new(object, "pauses", pauses);
     json_object_set_new(object, "conflicts", conflicts);
-    int status = show_pauses(shown, pauses);
-    if (status == COMMAND_DONE)
-        status = show_conflicts(shown, conflicts);
-    if (status == COMMAND_DONE)
-        document_print(json_incref(object));
-    json_decref(object);
-    return status;
+    RETURN_IF_ERROR(show_pauses(shown, pauses));
+    RETURN_IF_ERROR(show_conflicts(shown, conflicts));
+    document_print(json_incref(object));
+    return COMMAND_DONE;
 }
 
 int commands_show(const struct command_line *line)
 {
-    struct session session;
-    int status = session_open_job(line, NULL, &session);
-    if (status == COMMAND_DONE) {
-        struct shown shown = {.trust = &session.trust,
-                              .view = &session.view,
-                              .zone = zone_file_local(),
-                              .now_ms = clock_wall_ms()};
-        status = command_line_has(line, "json") ? print_document(&shown) : print_job(&shown);
-    }
-    session_close(&session);
-    return status;
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(session_open_job(line, NULL, &session));
+    struct shown shown = {
+        .trust = &session.trust, .view = &session.view, .zone = zone_file_local(), .now_ms = clock_wall_ms()};
+    return command_line_has(line, "json") ? print_document(&shown) : print_job(&shown);
 }
 
 // ---- export: the table as YAML that `apply` would find unchanged ----
@@ -220,14 +204,10 @@ static int add_job(void *yaml, const struct job_view *view)
 
 int commands_export(const struct command_line *line)
 {
-    struct session session;
-    struct buffer yaml = {0};
-    int status = session_open(line, &session);
-    if (status == COMMAND_DONE)
-        status = job_view_each(&session.client, &session.trust, add_job, &yaml);
-    if (status == COMMAND_DONE)
-        job_yaml_print_file(buffer_view(&yaml), yaml.size > 0);
-    buffer_deinit(&yaml);
-    session_close(&session);
-    return status;
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(buffer_deinit) struct buffer yaml = {0};
+    RETURN_IF_ERROR(session_open(line, &session));
+    RETURN_IF_ERROR(job_view_each(&session.client, &session.trust, add_job, &yaml));
+    job_yaml_print_file(buffer_view(&yaml), yaml.size > 0);
+    return COMMAND_DONE;
 }

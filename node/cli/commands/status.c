@@ -125,13 +125,13 @@ static void ask_jobs(struct overview *overview)
 static void print_head(const struct control_status *status)
 {
     unsigned away = status->members_dead, all = status->members_alive + status->members_suspect + away;
-    char *text = print_new("%s  %s%s%s; %s%s; %s", status->fleet_name, print_count(all, "node").text,
-                           away ? print_format(", %u offline", away).text : "",
-                           status->drained ? ", this one drained" : "", print_count(status->jobs, "job").text,
-                           status->jobs_paused ? print_format(", %u paused", status->jobs_paused).text : "",
-                           status->problem_count ? "needs attention:" : "no problems");
+    AUTO_FREE char *text =
+        print_new("%s  %s%s%s; %s%s; %s", status->fleet_name, print_count(all, "node").text,
+                  away ? print_format(", %u offline", away).text : "",
+                  status->drained ? ", this one drained" : "", print_count(status->jobs, "job").text,
+                  status->jobs_paused ? print_format(", %u paused", status->jobs_paused).text : "",
+                  status->problem_count ? "needs attention:" : "no problems");
     wrap_line("", text, 2);
-    free(text);
 }
 
 static void print_marked(const char *text)
@@ -151,12 +151,12 @@ static bool print_wrong(struct overview *overview, const struct noted *job)
         return false;
     const struct print_text often = print_format(", %llu times%s in a row", (unsigned long long)last.count,
                                                  last.has_more ? " or more" : "");
-    char *text = print_new("job %s: %s %s%s%s%s%s%s; `katydid %s %s`", name, ledger_status_text(job->status),
-                           print_relative(MIN_OF(job->at_ms, clock_wall_ms()), clock_wall_ms()).text,
-                           last.node[0] ? " on " : "", last.node, last.count > 1 ? often.text : "",
-                           last.reason[0] ? ": " : "", last.reason, last.output_bytes ? "logs" : "why", name);
+    AUTO_FREE char *text =
+        print_new("job %s: %s %s%s%s%s%s%s; `katydid %s %s`", name, ledger_status_text(job->status),
+                  print_relative(MIN_OF(job->at_ms, clock_wall_ms()), clock_wall_ms()).text,
+                  last.node[0] ? " on " : "", last.node, last.count > 1 ? often.text : "",
+                  last.reason[0] ? ": " : "", last.reason, last.output_bytes ? "logs" : "why", name);
     print_marked(text);
-    free(text);
     if (last.output_bytes) {
         const struct print_text line = last_run_ask_line(&overview->client, &last.run, overview->until_ms);
         if (line.text[0])
@@ -203,7 +203,7 @@ static struct day ask_day(struct client *client, bool duplicates)
 
 static void print_day(struct overview *overview)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     if (clock_now_ms() > overview->until_ms)
         return;
     const struct day day = ask_day(&overview->client, false);
@@ -222,19 +222,17 @@ static void print_day(struct overview *overview)
     const struct print_text span = print_relative(day.since_ms, clock_wall_ms());
     wrap_line(print_format("  last %-4.*s  ", (int)strcspn(span.text, " "), span.text).text,
               (const char *)text.data, 13);
-    buffer_deinit(&text);
 }
 
 static void print_next(const struct overview *overview)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     for (const struct noted *job = overview->next; job < overview->next + NEXT_COUNT && job->at_ms; job++)
         buffer_add_format(&text, "%s%s %s", text.size ? ", " : "", name_short_job(job->name),
                           print_relative(MAX_OF(job->at_ms, clock_wall_ms()), clock_wall_ms()).text);
     buffer_add_u8(&text, 0);
     if (text.data[0])
         wrap_line("  next       ", (const char *)text.data, 13);
-    buffer_deinit(&text);
 }
 
 static void print_overview(const struct control_status *status, const char *directory, uint64_t until_ms)
@@ -268,22 +266,17 @@ static void print_status_document(const struct control_reply *reply, const char 
 
 int commands_status(const struct command_line *line)
 {
-    struct client client = {0};
+    CLEANUP(client_close) struct client client = {0};
     struct control_reply reply;
     const uint64_t until_ms = clock_now_ms() + LAST_RUN_PATIENCE_MS;
-    int status = client_open(line, &client);
-    if (status == COMMAND_DONE)
-        status = client_ask(&client, &(struct control_request){.kind = CONTROL_STATUS}, CONTROL_REPLY_STATUS,
-                            &reply);
-    if (status == COMMAND_DONE) {
-        status = (int)client.end.exit_status; // whether something needs a person
-        if (command_line_has(line, "json"))
-            print_status_document(&reply, client.directory);
-        else
-            print_overview(&reply.is.status, client.directory, until_ms);
-        if (command_line_has(line, "node") && !command_line_has(line, "json"))
-            print_node(&reply.is.status, stored_bytes(client.directory));
-    }
-    client_close(&client);
-    return status;
+    RETURN_IF_ERROR(client_open(line, &client));
+    RETURN_IF_ERROR(
+        client_ask(&client, &(struct control_request){.kind = CONTROL_STATUS}, CONTROL_REPLY_STATUS, &reply));
+    if (command_line_has(line, "json"))
+        print_status_document(&reply, client.directory);
+    else
+        print_overview(&reply.is.status, client.directory, until_ms);
+    if (command_line_has(line, "node") && !command_line_has(line, "json"))
+        print_node(&reply.is.status, stored_bytes(client.directory));
+    return (int)client.end.exit_status; // whether something needs a person
 }

@@ -25,6 +25,7 @@ static void begin_with_first(struct timeline *timeline)
 
 static void print_screen(const struct command_line *line, struct timeline *timeline, const struct zone *zone)
 {
+    CLEANUP(page_deinit)
     struct page page = {.width = screen_size().width, .has_colour = terminal_has_colour(stdout)};
     if (!timeline->row_count) {
         print_notice("nothing has run since %s; --since looks further back",
@@ -35,19 +36,17 @@ static void print_screen(const struct command_line *line, struct timeline *timel
         begin_with_first(timeline);
     timeline_draw(timeline, zone, SIZE_MAX, &page);
     fwrite(page.text.data, 1, page.text.size, stdout);
-    page_deinit(&page);
 }
 
 static int show(const struct command_line *line, struct client *client, int64_t since_ms,
                 const struct zone *zone)
 {
-    struct recent recent = {0};
-    struct queues queues = {0};
-    if (!recent_ask(client, since_ms, RUN_COUNT_MAX, &recent)) {
-        recent_deinit(&recent);
+    CLEANUP(recent_deinit) struct recent recent = {0};
+    CLEANUP(queues_deinit) struct queues queues = {0};
+    if (!recent_ask(client, since_ms, RUN_COUNT_MAX, &recent))
         return client_end(client);
-    }
     queues_ask_beside(client, "", NULL, 0, &queues);
+    CLEANUP(timeline_deinit)
     struct timeline timeline = {.from_ms = since_ms, .until_ms = MAX_OF(clock_wall_ms(), since_ms + 1)};
     recent_fill(&recent, &queues, &timeline);
     if (command_line_has(line, "json"))
@@ -59,25 +58,18 @@ static int show(const struct command_line *line, struct client *client, int64_t 
     if (recent.whole_since_ms)
         print_notice("only the last %d due times are shown, those since %s", RUN_COUNT_MAX,
                      local_time_short(zone, recent.whole_since_ms, timeline.until_ms).text);
-    timeline_deinit(&timeline);
-    queues_deinit(&queues);
-    recent_deinit(&recent);
     return client_end(client);
 }
 
 int commands_timeline(const struct command_line *line)
 {
     const struct typed_time_context context = {zone_file_local().zone, clock_wall_ms(), TYPED_TIME_PAST};
-    struct client client = {0};
+    CLEANUP(client_close) struct client client = {0};
     int64_t since_ms = context.now_ms - SINCE_DEFAULT_MS;
-    int status = option_time(line, "since", &context, &since_ms);
-    if (status == COMMAND_DONE && since_ms >= context.now_ms)
+    RETURN_IF_ERROR(option_time(line, "since", &context, &since_ms));
+    if (since_ms >= context.now_ms)
         return print_usage("--since %.80s has not passed yet; write a time like 10m or 02:30",
                            command_line_find(line, "since"));
-    if (status == COMMAND_DONE)
-        status = client_open(line, &client);
-    if (status == COMMAND_DONE)
-        status = show(line, &client, since_ms, context.zone);
-    client_close(&client);
-    return status;
+    RETURN_IF_ERROR(client_open(line, &client));
+    return show(line, &client, since_ms, context.zone);
 }

@@ -89,10 +89,9 @@ static bool refresh(struct top *top, uint32_t turn_count)
 static void draw(struct top *top)
 {
     struct screen_size size = screen_size();
-    struct page page = {.width = size.width, .has_colour = terminal_has_colour(stdout)};
+    CLEANUP(page_deinit) struct page page = {.width = size.width, .has_colour = terminal_has_colour(stdout)};
     top_frame_draw(&top->frame, top->zone, size.height, &page);
     screen_show(&top->screen, &page, size.height);
-    page_deinit(&page);
 }
 
 // Looks after the screen until the socket (-1: none) has bytes, which is true, or the time is up.
@@ -154,12 +153,11 @@ static int watch(struct top *top)
 
 static int print_once(struct top *top)
 {
-    struct page page = {.width = screen_size().width};
+    CLEANUP(page_deinit) struct page page = {.width = screen_size().width};
     if (refresh(top, ONCE_TURN_COUNT)) {
         top_frame_draw(&top->frame, top->zone, ONCE_HEIGHT, &page);
         fwrite(page.text.data, 1, page.text.size, stdout);
     }
-    page_deinit(&page);
     return client_end(&top->client);
 }
 

@@ -67,7 +67,7 @@ static void add_node(const struct top_frame_member *member, const struct queues_
                                        [CONTROL_DEAD] = "dead",
                                        [CONTROL_LEFT] = "left",
                                        [CONTROL_UNHEARD] = "unheard"};
-    struct buffer used = {0};
+    CLEANUP(buffer_deinit) struct buffer used = {0};
     grid_add_format(grid, "%s%s", member->name, member->is_self ? " *" : "");
     if (!node) {
         grid_add_colour(grid, AWAY[member->state],
@@ -82,7 +82,6 @@ static void add_node(const struct top_frame_member *member, const struct queues_
     grid_add_format(grid, "%u", node->queue.frozen);
     grid_add_format(grid, "%u", node->queue.waiting);
     grid_add(grid, (const char *)used.data);
-    buffer_deinit(&used);
 }
 
 // Where not all have room, those matter that are away or have work.
@@ -119,11 +118,10 @@ static void draw_table(const struct grid *grid, unsigned long long count, size_t
 static void draw_nodes(const struct top_frame *frame, size_t height, struct page *page)
 {
     static const char *const HEADINGS[] = {"NODE", "QUEUE", ">RUN", ">FROZEN", ">WAIT", "USED"};
-    struct grid grid;
+    CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     add_nodes(frame, frame->member_count + HEAD_HEIGHT <= height, &grid);
     draw_table(&grid, frame->member_count, height, page);
-    grid_deinit(&grid);
 }
 
 // Running, frozen, then who waits as they will start; else as their nodes told them.
@@ -161,7 +159,7 @@ static void draw_turns(const struct top_frame *frame, unsigned long long count, 
     static const char *const HEADINGS[] = {"JOB", "NODE", "STATE", ">PRI", ">TIME", "START", "END", "BEHIND"};
     const struct queues *queues = &frame->queues;
     const struct control_turn **turns = base_alloc(queues->turn_count + 1, sizeof *turns);
-    struct grid grid;
+    CLEANUP(grid_deinit) struct grid grid = {0};
     for (size_t i = 0; i < queues->turn_count; i++)
         turns[i] = &queues->turns[i];
     qsort(turns, queues->turn_count, sizeof *turns, compare_turns);
@@ -169,7 +167,6 @@ static void draw_turns(const struct top_frame *frame, unsigned long long count, 
     for (size_t i = 0; i < MIN_OF(queues->turn_count, height); i++)
         add_turn(turns[i], frame->at_ms, &grid);
     draw_table(&grid, count, height, page);
-    grid_deinit(&grid);
     free(turns);
 }
 
@@ -193,6 +190,7 @@ static void share(const size_t wanted[PART_COUNT], size_t room, size_t ret_heigh
 
 void top_frame_draw(const struct top_frame *frame, const struct zone *zone, size_t height, struct page *page)
 {
+    CLEANUP(timeline_deinit)
     struct timeline timeline = {.from_ms = frame->at_ms - (int64_t)frame->span_ms, .until_ms = frame->at_ms};
     struct totals totals = totals_of(&frame->queues);
     unsigned long long count = totals.running + totals.frozen + totals.waiting;
@@ -217,5 +215,4 @@ void top_frame_draw(const struct top_frame *frame, const struct zone *zone, size
         page_end_line(page);
         timeline_draw(&timeline, zone, heights[PART_TIMELINE] - 1 - TIMELINE_FRAME_HEIGHT, page);
     }
-    timeline_deinit(&timeline);
 }

@@ -82,7 +82,7 @@ static void tell_link(const struct command_line *line, struct sitting *sitting)
 {
     char address[ADDRESS_TEXT_ROOM];
     address_print(&sitting->site.http.address, address);
-    char *link = print_new("http://%s/#token=%s", address, sitting->site.gate.token);
+    AUTO_FREE char *link = print_new("http://%s/#token=%s", address, sitting->site.gate.token);
     unsigned port = sitting->site.http.address.port;
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:s, s:s}", "link", link, "address", address, "token",
@@ -95,7 +95,6 @@ static void tell_link(const struct command_line *line, struct sitting *sitting)
         print_notice("to reach it from where you sit: ssh -N -L %u:127.0.0.1:%u THIS-MACHINE", port, port);
     else if (!command_line_has(line, "no-browser") && (getenv("DISPLAY") || getenv("WAYLAND_DISPLAY")))
         open_browser(sitting, link);
-    free(link);
 }
 
 static void watch_for_the_end(struct sitting *sitting)
@@ -139,7 +138,8 @@ static int sit(const struct command_line *line, const char *directory, const str
 
 static int print_token(const struct command_line *line)
 {
-    char token[GATE_TOKEN_ROOM], *directory = place_dir(line), *path = print_new("%s/net", directory);
+    char token[GATE_TOKEN_ROOM];
+    AUTO_FREE char *directory = place_dir(line), *path = print_new("%s/net", directory);
     int net = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     int error = net < 0 ? -errno : gate_load_token(net, token), status = COMMAND_DONE;
     if (error == -ENOENT)
@@ -155,23 +155,18 @@ static int print_token(const struct command_line *line)
         print_line("%s", token);
     if (net >= 0)
         close(net);
-    free(path);
-    free(directory);
     return status;
 }
 
 int commands_web(const struct command_line *line)
 {
-    struct client client = {0};
+    CLEANUP(client_close) struct client client = {0};
     struct address address;
     const char *port = command_line_find(line, "port");
     if (command_line_has(line, "token"))
         return print_token(line);
     if (!gate_parse_address(print_format(":%s", port ? port : "0").text, &address))
         return print_usage("--port %.20s: write a number up to 65535", port);
-    int status = client_open(line, &client);
-    if (status == COMMAND_DONE)
-        status = sit(line, client.directory, &address);
-    client_close(&client);
-    return status;
+    RETURN_IF_ERROR(client_open(line, &client));
+    return sit(line, client.directory, &address);
 }

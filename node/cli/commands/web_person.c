@@ -91,15 +91,13 @@ static void start_apply(struct web_person_call *call, const char *text, bool is_
 static json_t *said(const struct web_person_call *call)
 {
     static const char PREFIX[] = "katydid: ";
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     for (const char *line = (const char *)call->child.err.data; *line; line += *line == '\n') {
         line += text_starts_with(line, PREFIX) ? strlen(PREFIX) : 0;
         buffer_add_format(&text, "%s%.*s", text.size ? "\n" : "", (int)strcspn(line, "\n"), line);
         line += strcspn(line, "\n");
     }
-    json_t *lines = document_bytes(buffer_view(&text));
-    buffer_deinit(&text);
-    return lines;
+    return document_bytes(buffer_view(&text));
 }
 
 // NULL: it printed no JSON.
@@ -118,11 +116,10 @@ static const char *text_in(const json_t *object, const char *name)
 
 static void respond(struct web_person_call *call, unsigned status, json_t *document)
 {
-    char *text = json_dumps(document, JSON_COMPACT);
+    AUTO_FREE char *text = json_dumps(document, JSON_COMPACT);
     http_respond(call->client, &(struct http_head){status, "application/json", NULL}, bytes_of_text(text));
     call->client = NULL;
     json_decref(document);
-    free(text);
 }
 
 // False: it went well.
@@ -148,13 +145,12 @@ static void tell_done(struct web_person_call *call)
 
 static void tell_me(struct web_person_call *call)
 {
-    json_t *plan = printed(call);
+    json_auto_t *plan = printed(call);
     const json_t *signer = json_object_get(plan, "signer");
     respond(call, 200,
             json_pack("{s:s, s:b, s:o}", "operator", text_in(signer, "name"), "is_sealed",
                       json_is_true(json_object_get(signer, "is_sealed")), "problem",
                       signer ? json_string("") : said(call)));
-    json_decref(plan);
 }
 
 // Who would sign nothing would sign anything else.
@@ -177,7 +173,7 @@ static void tell_job(struct web_person_call *call)
     const json_t *definition = json_object_get(shown, "definition"),
                  *others = json_object_get(shown, "conflicts");
     json_t *answer = version_document(definition);
-    struct buffer version = {0};
+    CLEANUP(buffer_deinit) struct buffer version = {0};
     buffer_add_text(&version, text_in(definition, "record"));
     for (size_t i = 0; i < json_array_size(others); i++) {
         json_array_append_new(conflicts, version_document(json_array_get(others, i)));
@@ -187,7 +183,6 @@ static void tell_job(struct web_person_call *call)
     json_object_update_new(answer, json_pack("{s:s, s:o, s:o}", "job", text_in(shown, "name"), "version",
                                              document_bytes(buffer_view(&version)), "conflicts", conflicts));
     respond(call, 200, answer);
-    buffer_deinit(&version);
     json_decref(shown);
 }
 
@@ -200,11 +195,10 @@ static void ask_job(struct web_person_call *call)
 
 static void tell_check(struct web_person_call *call)
 {
-    json_t *plan = call->child.status == COMMAND_DONE ? printed(call) : NULL;
+    json_auto_t *plan = call->child.status == COMMAND_DONE ? printed(call) : NULL;
     respond(call, 200,
             json_pack("{s:b, s:O, s:s, s:o}", "is_fine", plan != NULL, "explanation", call->answer, "diff",
                       text_in(plan, "diff"), "said", said(call)));
-    json_decref(plan);
 }
 
 // The dry run says all warnings again, and those that take the fleet to see.
@@ -228,13 +222,12 @@ static void sign_text(struct web_person_call *call)
 {
     if (refuse_if_failed(call))
         return;
-    json_t *plan = printed(call);
+    json_auto_t *plan = printed(call);
     const json_t *added = json_array_get(json_object_get(plan, "added"), 0),
                  *changed = json_array_get(json_object_get(plan, "changed"), 0);
     print_notice("the page signs: apply %s",
                  added || changed ? json_string_value(added ? added : changed) : "");
     fputs(text_in(plan, "diff"), stderr); // harmless already
-    json_decref(plan);
     start_apply(call, asked(call, "text"), false, tell_done);
 }
 
@@ -300,14 +293,12 @@ static bool is_complete(const struct action *action, json_t *members, struct htt
 // NULL where it is no JSON.
 static json_t *read_members(const struct http_request *request)
 {
-    struct arena arena = {.ceiling = SIZE_MAX}; // the head is bounded
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX}; // the head is bounded
     const char *job = route_find_value(request->query, "job", &arena);
-    json_t *members = request->body.size ? json_loadb((const char *)request->body.data, request->body.size,
-                                                      JSON_REJECT_DUPLICATES, NULL)
-                      : job              ? json_pack("{s:s}", "job", job)
-                                         : NULL;
-    arena_deinit(&arena);
-    return members;
+    return request->body.size ? json_loadb((const char *)request->body.data, request->body.size,
+                                           JSON_REJECT_DUPLICATES, NULL)
+           : job              ? json_pack("{s:s}", "job", job)
+                              : NULL;
 }
 
 // One signature at a time: there is one terminal to ask on.
@@ -387,14 +378,13 @@ void web_person_serve(struct web_person *person, struct http_client *client,
     const struct action *action = ACTIONS;
     while (action < ACTIONS + COUNT_OF(ACTIONS) && strcmp(action->path, request->path) != 0)
         action++;
-    json_t *members = read_members(request);
+    json_auto_t *members = read_members(request);
     if (action == ACTIONS + COUNT_OF(ACTIONS))
         http_refuse(client, 404, "there is nothing at that path");
     else if (strcmp(action->method, request->method) != 0)
         http_refuse(client, 405, "that is asked with %s", action->method);
     else if (is_complete(action, members, client) && has_room(person, action, client))
         begin(person, action, client, members);
-    json_decref(members);
 }
 
 void web_person_close(struct web_person *person)

@@ -194,7 +194,7 @@ static bool is_without_times(const struct telling *telling)
 static void print_not_due(const struct telling *telling)
 {
     const char *job = name_short_job(telling->why.job);
-    struct buffer waits = {0};
+    CLEANUP(buffer_deinit) struct buffer waits = {0};
     struct print_text asked = local_time_short(telling->zone.zone, telling->why.due_ms, telling->now_ms);
     if (telling->upstream.is_found) {
         wrap_format("%s did not run: %s; %s runs %s", job, upstream_text(telling).text, job,
@@ -211,7 +211,6 @@ static void print_not_due(const struct telling *telling)
         wrap_format("%s was not due %s (%s); it has no time-based schedule: %s", job, asked.text,
                     telling->zone.name, (const char *)waits.data);
     }
-    buffer_deinit(&waits);
 }
 
 static void print_head(const struct telling *telling)
@@ -224,7 +223,7 @@ static void print_head(const struct telling *telling)
     printf("%s%s%s", terminal_start(colour), ledger_status_text(why->status), terminal_reset(colour));
     bool is_handed = why->node[0] && why->owner[0] && strcmp(why->node, why->owner) != 0;
     const struct reason_text reason = local_time_reason(telling->zone.zone, why->reason, telling->now_ms);
-    char *text =
+    AUTO_FREE char *text =
         print_new("%s%s%s%s%s%s  (%s, due %s%s%s%s%s)", reason.text[0] ? ": " : "", reason.text,
                   why->node[0] ? ", on " : "", why->node, is_handed ? ", dispatched by " : "",
                   is_handed ? why->owner : "", name_short_job(why->job), due.text, is_utc ? "" : ", ",
@@ -232,7 +231,6 @@ static void print_head(const struct telling *telling)
     wrap_print(text, (struct wrap){strlen(ledger_status_text(why->status)), 2, terminal_columns(stdout)},
                stdout);
     putchar('\n');
-    free(text);
     if (telling->last_line.text[0])
         wrap_line("  > ", telling->last_line.text, 4);
 }
@@ -348,23 +346,17 @@ static int read_time(const struct command_line *line, struct telling *telling, i
 
 static int ask(const struct command_line *line, const char *job, struct telling *telling)
 {
-    struct session session;
+    CLEANUP(session_close) struct session session = {0};
     struct control_request request = {.kind = CONTROL_WHY, .job = job};
-    int status = session_open(line, &session);
-    if (status == COMMAND_DONE)
-        status = session_find_job(&session, job);
+    RETURN_IF_ERROR(session_open(line, &session));
+    RETURN_IF_ERROR(session_find_job(&session, job));
     telling->definition = session.view.row ? &session.view.signed_.definition : NULL;
-    if (status == COMMAND_DONE)
-        status = job_time_open_zone(line, telling->definition, &telling->zone);
-    if (status == COMMAND_DONE)
-        status = read_time(line, telling, &request.at_ms);
-    if (status == COMMAND_DONE && telling->definition)
+    RETURN_IF_ERROR(job_time_open_zone(line, telling->definition, &telling->zone));
+    RETURN_IF_ERROR(read_time(line, telling, &request.at_ms));
+    if (telling->definition)
         why_upstream_find(&session.client, telling->definition,
                           request.at_ms ? request.at_ms : telling->now_ms, &telling->upstream);
-    if (status == COMMAND_DONE)
-        status = tell(&session.client, &request, telling);
-    session_close(&session);
-    return status;
+    return tell(&session.client, &request, telling);
 }
 
 int commands_why(const struct command_line *line)

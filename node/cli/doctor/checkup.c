@@ -111,7 +111,7 @@ bool checkup_is_away(const struct checkup *checkup, const char *node)
 void checkup_tell_unreachable(struct checkup *checkup)
 {
     const size_t count = checkup->unreachable_count;
-    struct buffer names = {0};
+    CLEANUP(buffer_deinit) struct buffer names = {0};
     for (size_t i = 0; i < MIN_OF(count, (size_t)CHECKUP_NAMED_MAX); i++)
         buffer_add_format(&names, "%s%s", i ? ", " : "", checkup->unreachable[i]);
     if (count > CHECKUP_NAMED_MAX)
@@ -119,5 +119,4 @@ void checkup_tell_unreachable(struct checkup *checkup)
     buffer_add_u8(&names, 0);
     if (count)
         report_unseen(&checkup->report, "runs and logs on %s (unreachable)", (const char *)names.data);
-    buffer_deinit(&names);
 }

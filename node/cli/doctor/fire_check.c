@@ -81,14 +81,13 @@ static struct print_text describe_pause(struct checkup *checkup, const struct tr
 
 static void tell_pause(struct checkup *checkup, const struct trust *trust, const struct chart *chart)
 {
-    struct job_view view = {0};
+    CLEANUP(job_view_close) struct job_view view = {0};
     bool is_open = !checkup->is_mute &&
                    job_view_open_or_none(&checkup->client, trust, chart->job, &view) == COMMAND_DONE;
     report_add(&checkup->report, &(struct report_finding){.kind = "not_fired", .job = chart->job},
                "%s will not run: it is paused%s", chart->name,
                is_open ? describe_pause(checkup, trust, &view).text : "");
     report_command(&checkup->report, "katydid resume %s", chart->name);
-    job_view_close(&view);
 }
 
 static void tell_standing(struct checkup *checkup, const struct trust *trust, const struct chart *chart)
@@ -190,11 +189,11 @@ static void tell_tally(struct checkup *checkup, const struct chart *chart, enum 
                                            .needs_person = chart->is_wrong &&
                                                            chart->last_status == row->status &&
                                                            row->last_due_ms >= chart->last_due_ms};
-    char *cause = running ? explain_busy(checkup, running) : explain(checkup, chart, row, hindrance);
+    AUTO_FREE char *cause =
+        running ? explain_busy(checkup, running) : explain(checkup, chart, row, hindrance);
     report_add(&checkup->report, &finding, "%s did not run %sat %s: %s", chart->name,
                tally.count > 1 ? print_format("%llu times, last ", (unsigned long long)tally.count).text : "",
                checkup_time(checkup, row->last_due_ms).text, cause);
-    free(cause);
     if (running && running->status == LEDGER_OPEN && !running->part_count)
         chart_advise_logs(checkup, running);
     else if (hindrance == ALL_OFF && finding.needs_person)

@@ -26,10 +26,8 @@ static const struct report_finding AGENT = {.kind = "agent", .needs_person = tru
 static const struct manager *find_service(const struct checkup *checkup)
 {
     const struct manager *manager = manager_find_running();
-    char *path = realpath(checkup->client.directory, NULL);
-    bool serves = manager && path && manager_serves(manager, path);
-    free(path);
-    return serves ? manager : NULL;
+    AUTO_FREE char *path = realpath(checkup->client.directory, NULL);
+    return manager && path && manager_serves(manager, path) ? manager : NULL;
 }
 
 // ---- the agent ----
@@ -79,11 +77,8 @@ static pid_t find_runner(const struct checkup *checkup)
 // "" where it cannot be read.
 static const char *read_proc(struct checkup *checkup, long pid, const char *file)
 {
-    struct buffer text = {0};
-    const char *kept =
-        checkup_keep(checkup, wording_load(print_format("/proc/%ld/%s", pid, file).text, &text));
-    buffer_deinit(&text);
-    return kept;
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    return checkup_keep(checkup, wording_load(print_format("/proc/%ld/%s", pid, file).text, &text));
 }
 
 // The runner's children are the network process and jobs, and a job may be frozen on purpose.

@@ -128,10 +128,11 @@ static void tell_late(struct checkup *checkup, const struct chart *chart, const 
     const int64_t late_ms = chart_late_ms(row, checkup->now_ms);
     const struct print_text span = print_duration((late_ms + 500) / 1000 * 1000),
                             due = checkup_time(checkup, row->due_ms);
-    char *head = !row->started_ms ? print_new("%s is %s late at %s", chart->name, span.text, due.text)
-                 : count > 1 ? print_new("%s was late %zu times, by up to %s (at %s)", chart->name, count,
-                                         span.text, due.text)
-                             : print_new("%s was %s late at %s", chart->name, span.text, due.text);
+    AUTO_FREE char *head =
+        !row->started_ms ? print_new("%s is %s late at %s", chart->name, span.text, due.text)
+        : count > 1
+            ? print_new("%s was late %zu times, by up to %s (at %s)", chart->name, count, span.text, due.text)
+            : print_new("%s was %s late at %s", chart->name, span.text, due.text);
     if ((int64_t)row->usage.waited_ms * 2 >= late_ms) {
         tell_queued(checkup, chart, row, head);
     } else {
@@ -140,7 +141,6 @@ static void tell_late(struct checkup *checkup, const struct chart *chart, const 
                    head, cause.text);
         chart_advise_why(chart, checkup, row);
     }
-    free(head);
 }
 
 // Behind a cut it may well have started in time.

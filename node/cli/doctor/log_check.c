@@ -73,7 +73,7 @@ static void check_bytes(struct checkup *checkup, const struct chart *chart, cons
         print_format("has %s of %s", print_size(reading.kept_bytes).text, print_size(row->output_bytes).text);
     if (reading.kept_bytes >= row->output_bytes || checkup->is_mute)
         return;
-    char *why =
+    AUTO_FREE char *why =
         reading.unreachable[0]
             ? print_new("%s: the rest may be on %s, which is unreachable", has.text, reading.unreachable)
         : !reading.kept_bytes ? print_new("was deleted to free space for newer output")
@@ -84,7 +84,6 @@ static void check_bytes(struct checkup *checkup, const struct chart *chart, cons
                   "%s: part of it was deleted to free space, or the agent on %s restarted during the run",
                   has.text, row->node);
     tell_gap(checkup, chart, row, why);
-    free(why);
 }
 
 // Where the fleet is one machine, people know it.

@@ -142,22 +142,21 @@ static void print_entries(const struct report *report, bool needs_person)
 
 static void print_texts(const char *title, const struct report_texts *texts)
 {
-    struct buffer line = {0};
+    CLEANUP(buffer_deinit) struct buffer line = {0};
     for (size_t i = 0; i < texts->count; i++)
         buffer_add_format(&line, "%s%s", i ? "; " : title, texts->items[i]);
     buffer_add_u8(&line, 0);
     if (texts->count)
         print_wrapped((const char *)line.data, 0, 2);
-    buffer_deinit(&line);
 }
 
 void report_print(const struct report *report, const char *subject, const char *since)
 {
     const size_t needs = report_count_needs(report, NULL);
-    char *head = print_new("%s, since %s: %s need%s attention", subject, since,
-                           needs ? print_count(needs, "problem").text : "nothing", needs > 1 ? "" : "s");
+    AUTO_FREE char *head =
+        print_new("%s, since %s: %s need%s attention", subject, since,
+                  needs ? print_count(needs, "problem").text : "nothing", needs > 1 ? "" : "s");
     print_wrapped(head, 0, 2);
-    free(head);
     print_entries(report, true);
     print_entries(report, false);
     putchar('\n');

@@ -178,16 +178,15 @@ int add_options_read(const struct command_line *line, const struct job_file_node
                      struct job_file_node *map)
 {
     const char *rival = command_line_has(line, "spread") ? "spread" : "rolling";
-    int status = COMMAND_DONE;
     arena->ceiling = SIZE_MAX; // the size of argv bounds it
-    for (size_t i = 0; status == COMMAND_DONE && i < line->value_count; i++)
-        status = check_main_option(line, before, line->values[i].option->name);
-    if (status == COMMAND_DONE && command_line_has(line, "shards") && command_line_has(line, rival))
+    for (size_t i = 0; i < line->value_count; i++)
+        RETURN_IF_ERROR(check_main_option(line, before, line->values[i].option->name));
+    if (command_line_has(line, "shards") && command_line_has(line, rival))
         return print_usage("--shards and --%s together; choose one", rival);
-    for (const struct job_key *key = job_keys; status == COMMAND_DONE && key->name; key = job_keys_next(key))
+    for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key))
         if (is_enabled(line, before, key))
-            status = add_key(line, key, arena, map);
-    return status == COMMAND_DONE ? add_command(line, !before, arena, map) : status;
+            RETURN_IF_ERROR(add_key(line, key, arena, map));
+    return add_command(line, !before, arena, map);
 }
 
 struct add_options_key add_options_key_of(const char *option)

@@ -209,11 +209,10 @@ bool carried_name(struct carried *carried, const char *hint, const char *command
     for (size_t round = 0; is_cut || is_given(carried, ret_name); round++, is_cut = false) {
         if (round == NAME_ATTEMPT_COUNT_MAX)
             return false;
-        char *seed = print_new("%s %s %s %zu", whole, command, round ? schedule : "", round);
+        AUTO_FREE char *seed = print_new("%s %s %s %zu", whole, command, round ? schedule : "", round);
         const struct hash hash = hash_tagged("katydid-import-name-1", bytes_of_text(seed));
         snprintf(ret_name, NAME_ROOM, "%.*s-%02x%02x", LIMIT_NAME_SIZE_MAX - (int)strlen("-3fa2"), whole,
                  hash.b[0], hash.b[1]);
-        free(seed);
     }
     return true;
 }
@@ -247,18 +246,15 @@ static const char *find_fault(const struct carried_job *job)
 {
     const struct job_schema_context context = {.now_ms = clock_wall_ms()};
     struct job_file_error error = {0};
-    struct job_set set = {0};
-    struct buffer file = {0};
+    CLEANUP(job_set_deinit) struct job_set set = {0};
+    CLEANUP(buffer_deinit) struct buffer file = {0};
     if (!job_yaml_can_print(&job->definition))
         return "it does not fit a job: too long, not UTF-8, or with a name, zone or path that a job cannot "
                "have";
     buffer_add_text(&file, "katydid: 1\njobs:\n");
     job_yaml_print(&job->definition, job->definition.name, &file);
     bool is_fine = job_set_add(&set, buffer_view(&file), &context, &error);
-    const char *fault = is_fine ? NULL : wording_format(job->arena, "%s", error.text);
-    job_set_deinit(&set);
-    buffer_deinit(&file);
-    return fault;
+    return is_fine ? NULL : wording_format(job->arena, "%s", error.text);
 }
 
 bool carried_end(struct carried *carried, struct carried_job *job, const char *hint, const char *why)

@@ -368,7 +368,7 @@ static void mind_return(const struct scan *scan)
 
 static void read_item(struct scan *scan, struct bytes *text)
 {
-    struct buffer line = {0};
+    CLEANUP(buffer_deinit) struct buffer line = {0};
     do
         take_line(text, scan->item, &line);
     while (is(scan, CRONTAB_DIALECT_BUSYBOX) && drop_last(&line, '\\') && text->size);
@@ -380,7 +380,6 @@ static void read_item(struct scan *scan, struct bytes *text)
         read_line(scan);
     if (has_return)
         mind_return(scan);
-    buffer_deinit(&line);
 }
 
 void crontab_parse(struct bytes text, struct crontab_form form, struct arena *arena, struct crontab *ret)

@@ -46,10 +46,8 @@ const struct crontab_dialect *crontab_dialect_find(const char *word)
 
 static bool is_busybox(const char *path)
 {
-    char *real = realpath(path, NULL);
-    bool is = real && strcmp(strrchr(real, '/'), "/busybox") == 0;
-    free(real);
-    return is;
+    AUTO_FREE char *real = realpath(path, NULL);
+    return real && strcmp(strrchr(real, '/'), "/busybox") == 0;
 }
 
 const struct crontab_dialect *crontab_dialect_detect(const char *path, const char **ret_sign)

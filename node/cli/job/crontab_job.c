@@ -32,7 +32,7 @@ static const struct crontab_setting *set(struct arena *arena, const struct cront
 static const struct crontab_setting *read_variables(const char *path, struct arena *arena,
                                                     const struct crontab_setting *settings)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     for (char *rest = wording_load(path, &text), *line; (line = strsep(&rest, "\n"));) {
         line += strspn(line, " \t");
         line += name_fits("export *", line) ? strlen("export ") : 0;
@@ -45,7 +45,6 @@ static const struct crontab_setting *read_variables(const char *path, struct are
         settings = set(arena, settings, arena_text(arena, bytes_of_text(name)),
                        arena_text(arena, bytes_of(value + quotes, size - 2 * quotes)));
     }
-    buffer_deinit(&text);
     return settings;
 }
 
@@ -65,10 +64,8 @@ static bool has_expired(const char *user)
 // Ubuntu starts its cron with -P: commands get the PATH of the session.
 static bool leaves_path(void)
 {
-    struct buffer text = {0};
-    bool does = strstr(wording_load("/lib/systemd/system/cron.service", &text), "/cron -f -P") != NULL;
-    buffer_deinit(&text);
-    return does;
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    return strstr(wording_load("/lib/systemd/system/cron.service", &text), "/cron -f -P") != NULL;
 }
 
 const struct crontab_setting *crontab_job_read_session(const struct crontab_dialect *dialect, bool is_here,
@@ -88,12 +85,11 @@ const struct crontab_setting *crontab_job_read_session(const struct crontab_dial
 
 static bool says_something(const char *path)
 {
-    struct buffer text = {0};
-    bool does = false;
-    for (char *rest = wording_load(path, &text), *line; !does && (line = strsep(&rest, "\n"));)
-        does = strcspn(line, "#") > strspn(line, " \t");
-    buffer_deinit(&text);
-    return does;
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    for (char *rest = wording_load(path, &text), *line; (line = strsep(&rest, "\n"));)
+        if (strcspn(line, "#") > strspn(line, " \t"))
+            return true;
+    return false;
 }
 
 bool crontab_job_loses_limits(const struct crontab_dialect *dialect)

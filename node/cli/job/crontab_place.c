@@ -102,12 +102,10 @@ enum { CHANGED = -1 }; // beside errno
 
 static int write_own(struct bytes before, struct bytes text)
 {
-    struct buffer now = {0};
-    int status = crontab_place_read(CRONTAB_PLACE_OWN, &now);
-    bool is_same = bytes_equal(buffer_view(&now), before);
-    buffer_deinit(&now);
-    if (status != COMMAND_DONE || !is_same)
-        return status != COMMAND_DONE ? status : print_failure("your crontab was edited just now; try again");
+    CLEANUP(buffer_deinit) struct buffer now = {0};
+    RETURN_IF_ERROR(crontab_place_read(CRONTAB_PLACE_OWN, &now));
+    if (!bytes_equal(buffer_view(&now), before))
+        return print_failure("your crontab was edited just now; try again");
     FILE *program = popen("crontab -", "we");
     bool is_written = program && fwrite(text.data, 1, text.size, program) == text.size;
     return program && pclose(program) == 0 && is_written ? COMMAND_DONE : print_failure("`crontab -` failed");
@@ -115,10 +113,8 @@ static int write_own(struct bytes before, struct bytes text)
 
 static bool holds(int file, struct bytes text)
 {
-    struct buffer now = {0};
-    bool does = file_read(file, text.size, &now) == 0 && bytes_equal(buffer_view(&now), text);
-    buffer_deinit(&now);
-    return does;
+    CLEANUP(buffer_deinit) struct buffer now = {0};
+    return file_read(file, text.size, &now) == 0 && bytes_equal(buffer_view(&now), text);
 }
 
 // Access lists, and the label without which cron under SELinux runs nothing of a file. Those that are about
@@ -177,9 +173,8 @@ int crontab_place_write(const char *path, struct bytes before, struct bytes text
 {
     if (strcmp(path, CRONTAB_PLACE_OWN) == 0)
         return write_own(before, text);
-    char *real = realpath(path, NULL);
+    AUTO_FREE char *real = realpath(path, NULL);
     int error = real ? replace(real, before, text) : errno;
-    free(real);
     if (error == CHANGED)
         return print_failure("%s was edited just now, and is left so; try again", path);
     return error ? print_failure("%s cannot be changed and is as it was: %s", path, strerror(error))

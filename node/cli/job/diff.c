@@ -23,14 +23,13 @@ static struct bytes split(struct bytes text, struct lines *ret)
 
 static void print_one(char sign, struct bytes line, FILE *out)
 {
-    struct buffer harmless = {0};
+    CLEANUP(buffer_deinit) struct buffer harmless = {0};
     enum terminal_colour colour = sign == '-' ? TERMINAL_RED : TERMINAL_GREEN;
     if (!terminal_has_colour(out))
         colour = TERMINAL_PLAIN;
     terminal_escape(line, TERMINAL_ONE_LINE, &harmless);
     fprintf(out, "  %s%c %.*s%s\n", terminal_start(colour), sign, (int)harmless.size,
             harmless.data ? (const char *)harmless.data : "", terminal_reset(colour));
-    buffer_deinit(&harmless);
 }
 
 // length[i][j]: lines shared by what is left of `before` from i and of `after` from j.

@@ -23,11 +23,10 @@ bool job_change_is_signed(const struct definition *definition, const struct defi
                           struct bytes body)
 {
     struct definition same = *definition;
-    struct buffer encoded = {0};
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
     definition_set_version(&same, base);
     definition_encode(&same, &encoded);
     bool is_equal = bytes_equal(buffer_view(&encoded), body);
-    buffer_deinit(&encoded);
     return is_equal || job_change_is_none(definition, base); // another encoder may say the same otherwise
 }
 

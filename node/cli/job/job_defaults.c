@@ -100,7 +100,7 @@ static void take_defaults(struct blocks *blocks, struct buffer *defaults)
 void job_defaults_print_file(struct bytes jobs, struct buffer *out)
 {
     struct blocks blocks = {0};
-    struct buffer defaults = {0};
+    CLEANUP(buffer_deinit) struct buffer defaults = {0};
     while (jobs.size)
         add_line(&blocks, wording_take_raw_line(&jobs));
     take_defaults(&blocks, &defaults);
@@ -110,6 +110,5 @@ void job_defaults_print_file(struct bytes jobs, struct buffer *out)
     for (size_t i = 0; i < blocks.count; i++)
         if (!blocks.items[i].is_default)
             buffer_add(out, blocks.items[i].text.data, blocks.items[i].text.size);
-    buffer_deinit(&defaults);
     free(blocks.items);
 }

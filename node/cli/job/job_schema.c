@@ -172,15 +172,13 @@ static bool check_whole(struct job_reading *reading, const struct job_file_node 
 {
     const struct definition *definition = reading->definition;
     const char *fault = find_fault(definition);
-    struct buffer encoded = {0};
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
     if (fault)
         return job_reading_refuse(reading, map, "%s", fault);
     if (weight_of(map) + weight_of(reading->context->defaults) > LIMIT_DEFINITION_SIZE_MAX / 2)
         definition_encode(definition, &encoded);
-    size_t size = encoded.size;
-    buffer_deinit(&encoded);
-    if (size > LIMIT_DEFINITION_SIZE_MAX - 1024) // room for ids, stamps and the signature
-        return job_reading_refuse(reading, map, "the job takes %zu bytes; %d is the most", size,
+    if (encoded.size > LIMIT_DEFINITION_SIZE_MAX - 1024) // room for ids, stamps and the signature
+        return job_reading_refuse(reading, map, "the job takes %zu bytes; %d is the most", encoded.size,
                                   LIMIT_DEFINITION_SIZE_MAX - 1024);
     return true;
 }

@@ -176,19 +176,16 @@ static void notice_jumps(const struct job_set *set, size_t first, const char *pa
 
 int job_set_add_file(struct job_set *set, const char *path, const struct job_schema_context *context)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     struct job_file_error error;
     size_t first = set->job_count;
     const char *name = strcmp(path, "-") == 0 ? "stdin" : path;
-    int status = job_set_read_text(path, &text);
-    if (status == COMMAND_DONE && !job_set_add(set, buffer_view(&text), context, &error))
-        status = print_error(name, &error);
-    if (status == COMMAND_DONE) {
-        notice_zones(set, first, name);
-        notice_jumps(set, first, name);
-    }
-    buffer_deinit(&text);
-    return status;
+    RETURN_IF_ERROR(job_set_read_text(path, &text));
+    if (!job_set_add(set, buffer_view(&text), context, &error))
+        return print_error(name, &error);
+    notice_zones(set, first, name);
+    notice_jumps(set, first, name);
+    return COMMAND_DONE;
 }
 
 static int compare_group_names(const struct definition *a, const struct definition *b)

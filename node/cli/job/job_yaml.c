@@ -18,7 +18,7 @@ static void print_row(struct buffer *out, const struct job_key *row, const void 
 // Appends one value of `key`: a plain value, a flow map, or nothing if all its rows are unset.
 static void print_record(struct buffer *out, const struct job_key *key, const void *record)
 {
-    struct buffer nested = {0}, value = {0}; // `nested` is ", a: 1, b: 2"
+    CLEANUP(buffer_deinit) struct buffer nested = {0}, value = {0}; // `nested` is ", a: 1, b: 2"
     bool is_map = key->subkey && !(key->flags & JOB_KEY_SHORT);
     for (const struct job_key *row = key + 1, *end = job_keys_next(key); row < end; row++) {
         value.size = 0;
@@ -38,8 +38,6 @@ static void print_record(struct buffer *out, const struct job_key *key, const vo
     else if (value.size)
         buffer_add_format(out, "{%s: %.*s%.*s}", key->subkey, (int)value.size, (const char *)value.data,
                           (int)nested.size, nested.size ? (const char *)nested.data : "");
-    buffer_deinit(&nested);
-    buffer_deinit(&value);
 }
 
 // Appends all triggers of the key's kind, as a list if there are several.
@@ -58,21 +56,18 @@ static void print_triggers(struct buffer *out, const struct job_key *key, const 
 
 bool job_yaml_can_print(const struct definition *definition)
 {
-    struct buffer body = {0};
-    struct arena arena = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition signed_ = *definition, again;
     signed_.life = signed_.version = 1;
     definition_encode(&signed_, &body);
-    bool is_fine = body.size < LIMIT_DEFINITION_SIZE_MAX - 1024 &&
-                   definition_decode(buffer_view(&body), &arena, &again) == 0;
-    buffer_deinit(&body);
-    arena_deinit(&arena);
-    return is_fine;
+    return body.size < LIMIT_DEFINITION_SIZE_MAX - 1024 &&
+           definition_decode(buffer_view(&body), &arena, &again) == 0;
 }
 
 void job_yaml_print(const struct definition *definition, const char *name, struct buffer *out)
 {
-    struct buffer value = {0};
+    CLEANUP(buffer_deinit) struct buffer value = {0};
     buffer_add_text(out, "  ");
     yaml_writer_value(out, name);
     buffer_add_text(out, ":\n");
@@ -86,7 +81,6 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
             buffer_add_format(out, "    %s:%s%.*s\n", key->name, value.data[0] == '\n' ? "" : " ",
                               (int)value.size, (const char *)value.data);
     }
-    buffer_deinit(&value);
 }
 
 void job_yaml_print_brief(const struct definition *definition, const char *name, struct buffer *out)

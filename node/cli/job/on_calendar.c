@@ -226,7 +226,7 @@ static void add_part(struct buffer *out, const struct part *part, const char *be
 
 static void write_event(const struct event *event, struct on_calendar *calendar)
 {
-    struct buffer out = {0};
+    CLEANUP(buffer_deinit) struct buffer out = {0};
     if (!event->seconds.has[0] || next_value(&event->seconds, 0) <= event->seconds.high)
         add_part(&out, &event->seconds, " ");
     add_part(&out, &event->minutes, " ");
@@ -236,7 +236,6 @@ static void write_event(const struct event *event, struct on_calendar *calendar)
     add_part(&out, &event->weekdays, "");
     snprintf(calendar->expression, sizeof calendar->expression, "%.*s", (int)out.size,
              (const char *)out.data);
-    buffer_deinit(&out);
     calendar->has_years = !is_all(&event->years);
     memcpy(calendar->years, event->years.has, sizeof calendar->years);
 }

@@ -124,31 +124,27 @@ static int change(const struct command_line *line, struct arena *arena, struct j
 {
     struct job_file_node *changes = job_file_map(arena);
     const char *typed;
-    int status = COMMAND_DONE;
-    for (size_t i = 0; status == COMMAND_DONE && (typed = command_line_find_nth(line, "unset", i)); i++)
-        status = unset(line, typed, job);
-    if (status == COMMAND_DONE)
-        status = read_changes(line, job, arena, changes);
+    for (size_t i = 0; (typed = command_line_find_nth(line, "unset", i)); i++)
+        RETURN_IF_ERROR(unset(line, typed, job));
+    RETURN_IF_ERROR(read_changes(line, job, arena, changes));
     remove_rivals(job, changes, TIMES);
     remove_rivals(job, changes, COMMANDS);
     if (!find_entry(job, "at") && !find_entry(changes, "at"))
         remove_key(job, "expires");
-    for (size_t i = 0; status == COMMAND_DONE && i < changes->count; i++)
-        status = lay_over(arena, &changes->entries[i], job);
-    return status;
+    for (size_t i = 0; i < changes->count; i++)
+        RETURN_IF_ERROR(lay_over(arena, &changes->entries[i], job));
+    return COMMAND_DONE;
 }
 
 // ---- the whole ----
 
 static int read_before(const struct definition *before, struct arena *arena, struct job_file_node **ret_job)
 {
-    struct buffer yaml = {0};
+    CLEANUP(buffer_deinit) struct buffer yaml = {0};
     struct job_file_node *root;
     struct job_file_error error;
     job_yaml_print(before, "job", &yaml);
-    bool is_read = job_file_parse(buffer_view(&yaml), arena, &root, &error);
-    buffer_deinit(&yaml);
-    if (!is_read)
+    if (!job_file_parse(buffer_view(&yaml), arena, &root, &error))
         return print_failure("the job cannot be read back: %s", error.text);
     *ret_job = root->entries[0].value;
     if (!job_time_has_zone(before))
@@ -170,11 +166,8 @@ int set_options_read(const struct command_line *line, const struct definition *b
     struct job_file_error error = {0};
     memcpy(job.definition.namespace_name, before->namespace_name, NAME_ROOM);
     memcpy(job.definition.name, before->name, NAME_ROOM);
-    int status = read_before(before, arena, &map);
-    if (status == COMMAND_DONE)
-        status = change(line, arena, map);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(read_before(before, arena, &map));
+    RETURN_IF_ERROR(change(line, arena, map));
     if (!job_schema_read(map, &context, arena, &job, &error))
         return add_options_refuse(&error);
     job_change_keep_anchors(&job, before);

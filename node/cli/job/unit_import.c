@@ -59,10 +59,8 @@ static void choose_file(void *context, const char *path)
 // By its folder: the file itself is often a link to elsewhere.
 static bool is_of_user(struct arena *arena, const char *folder)
 {
-    char *real = realpath(folder, NULL);
-    bool is = real && strstr(wording_format(arena, "%s/", real), "/systemd/user/");
-    free(real);
-    return is;
+    AUTO_FREE char *real = realpath(folder, NULL);
+    return real && strstr(wording_format(arena, "%s/", real), "/systemd/user/");
 }
 
 // Files are looked for beside each other first.

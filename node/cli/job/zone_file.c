@@ -78,7 +78,7 @@ static struct zone_file keep(const char *name, const struct zone *zone)
 
 bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
 {
-    struct buffer bytes = {0};
+    CLEANUP(buffer_deinit) struct buffer bytes = {0};
     struct zone *zone = NULL;
     const struct known *known = find(name);
     if (known || strcmp(name, "UTC") == 0) {
@@ -89,7 +89,6 @@ bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[Z
         strlen(name) < ZONE_FILE_NAME_ROOM ? zone_source_load(ZONE_SOURCE_FOLDER, name, &bytes) : -EINVAL;
     bool is_builtin = zone_link_is_utc(name) && bytes_equal(buffer_view(&bytes), zone_utc_file());
     int outcome = error || is_builtin ? 0 : zone_decode(buffer_view(&bytes), &zone);
-    buffer_deinit(&bytes);
     if (error || outcome)
         return refuse(name, error, outcome, ret_why);
     *ret_zone = is_builtin ? (struct zone_file){"UTC", zone_utc()} : keep(name, zone);
@@ -101,24 +100,21 @@ bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[Z
 static bool is_original(const char *name, struct bytes copy)
 {
     char path[sizeof ZONE_SOURCE_FOLDER + ZONE_FILE_NAME_ROOM];
-    struct buffer bytes = {0};
+    CLEANUP(buffer_deinit) struct buffer bytes = {0};
     struct stat status;
     snprintf(path, sizeof path, ZONE_SOURCE_FOLDER "/%.63s", name);
-    bool is = zone_source_is_name(name) && stat(path, &status) == 0 && (size_t)status.st_size == copy.size &&
-              zone_source_read(path, &bytes) == 0 && bytes_equal(buffer_view(&bytes), copy);
-    buffer_deinit(&bytes);
-    return is;
+    return zone_source_is_name(name) && stat(path, &status) == 0 && (size_t)status.st_size == copy.size &&
+           zone_source_read(path, &bytes) == 0 && bytes_equal(buffer_view(&bytes), copy);
 }
 
 // Among the words of a file that lists zones.
 static bool find_original(const char *list, struct bytes copy, char out[ZONE_FILE_NAME_ROOM])
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     bool is_found = false;
     for (char *rest = wording_load(list, &text), *word; !is_found && (word = strsep(&rest, " \t\n"));)
         if ((is_found = strchr(word, '/') && is_original(word, copy)))
             snprintf(out, ZONE_FILE_NAME_ROOM, "%s", word);
-    buffer_deinit(&text);
     return is_found;
 }
 
@@ -164,7 +160,7 @@ static bool open_chosen(const char *text, struct zone_file *ret_zone, char ret_w
 bool zone_file_find_own(const char *variable, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
 {
     char name[ZONE_FILE_NAME_ROOM];
-    struct buffer bytes = {0};
+    CLEANUP(buffer_deinit) struct buffer bytes = {0};
     variable = variable ? variable + (*variable == ':') : "";
     if (*variable && strcmp(variable, ZONE_SOURCE_LOCAL_FILE) != 0)
         return open_chosen(variable, ret_zone, ret_why);
@@ -173,14 +169,9 @@ bool zone_file_find_own(const char *variable, struct zone_file *ret_zone, char r
     if (zone_source_read_link(ZONE_SOURCE_LOCAL_FILE, name, sizeof name) == 0 &&
         open_chosen(name, ret_zone, ret_why))
         return true;
-    bool is_open;
-    if (file_load(ZONE_SOURCE_LOCAL_FILE, LIMIT_ZONE_FILE_SIZE_MAX, &bytes) == 0 && bytes.size) {
-        is_open = open_copy(buffer_view(&bytes), ret_zone, ret_why);
-    } else {
-        is_open = open_chosen(zone_source_load_rule(ZONE_SOURCE_RULE_FILE, &bytes), ret_zone, ret_why);
-    }
-    buffer_deinit(&bytes);
-    return is_open;
+    if (file_load(ZONE_SOURCE_LOCAL_FILE, LIMIT_ZONE_FILE_SIZE_MAX, &bytes) == 0 && bytes.size)
+        return open_copy(buffer_view(&bytes), ret_zone, ret_why);
+    return open_chosen(zone_source_load_rule(ZONE_SOURCE_RULE_FILE, &bytes), ret_zone, ret_why);
 }
 
 struct zone_file zone_file_local(void)

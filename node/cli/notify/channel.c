@@ -82,11 +82,10 @@ static int set_news(const struct command_line *line, struct arena *arena, struct
 static void set_command(const struct destination *destination, const char *to, struct arena *arena,
                         struct job_file_node *map)
 {
-    char *command =
+    AUTO_FREE char *command =
         destination->kind == DESTINATION_EXEC ? print_new(COMMAND " '%s'", to) : print_new(COMMAND);
     set_text(arena, map, "shell", command);
     set_text(arena, map, "stdin", to);
-    free(command);
     if (destination->kind != DESTINATION_SENDMAIL && destination->kind != DESTINATION_EXEC &&
         destination->kind != DESTINATION_FILE)
         return;
@@ -98,9 +97,8 @@ static void set_command(const struct destination *destination, const char *to, s
 static const char *find_user(const struct command_line *line)
 {
     struct stat status;
-    char *directory = place_agent(line);
+    AUTO_FREE char *directory = place_agent(line);
     const struct passwd *owner = stat(directory, &status) == 0 ? getpwuid(status.st_uid) : NULL;
-    free(directory);
     return owner ? owner->pw_name : place_login();
 }
 
@@ -114,9 +112,7 @@ static int fill(const struct command_line *line, struct arena *arena, struct job
     set_command(&destination, to, arena, map);
     set_text(arena, map, "user", find_user(line));
     set_text(arena, map, node ? "node" : "retry_on", node ? node : "other");
-    int status = add_options_pairs(line, "where", arena, map);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(add_options_pairs(line, "where", arena, map));
     return destination.kind == DESTINATION_HEARTBEAT ? set_heartbeat(line, arena, map)
                                                      : set_news(line, arena, map);
 }
@@ -128,15 +124,13 @@ int channel_read(const struct command_line *line, struct arena *arena, struct jo
     struct job_file_node *map;
     char name[NAME_JOB_ROOM];
     *ret_job = (struct job_schema_job){0};
-    int status = channel_job_name(command_line_argument(line, 1), name);
-    if (status != COMMAND_DONE)
-        return status;
+    RETURN_IF_ERROR(channel_job_name(command_line_argument(line, 1), name));
     if (!name_split_job(name, ret_job->definition.namespace_name, ret_job->definition.name) ||
         !job_file_parse(bytes_of_text(SETTINGS), arena, &map, &error))
         assert(false);
     arena->ceiling = SIZE_MAX; // the size of argv bounds it
-    status = fill(line, arena, map);
-    if (status == COMMAND_DONE && !job_schema_read(map, &context, arena, ret_job, &error))
-        status = add_options_refuse(&error);
-    return status;
+    RETURN_IF_ERROR(fill(line, arena, map));
+    if (!job_schema_read(map, &context, arena, ret_job, &error))
+        return add_options_refuse(&error);
+    return COMMAND_DONE;
 }

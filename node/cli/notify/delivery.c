@@ -140,17 +140,14 @@ static void add_for_chat(struct buffer *out, struct bytes text)
 
 static bool post_to_chat(struct delivery *delivery)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     add_for_chat(&text, bytes_of_text(delivery->letter->title));
     buffer_add_text(&text, "\n```\n");
     add_for_chat(&text, buffer_view(&delivery->letter->text));
     buffer_add_text(&text, "```");
-    json_t *document = json_pack("{s:o}", "text", document_bytes(buffer_view(&text)));
-    char *encoded = json_dumps(document, JSON_COMPACT);
+    json_auto_t *document = json_pack("{s:o}", "text", document_bytes(buffer_view(&text)));
+    AUTO_FREE char *encoded = json_dumps(document, JSON_COMPACT);
     buffer_add_text(&delivery->body, encoded ? encoded : "");
-    free(encoded);
-    json_decref(document);
-    buffer_deinit(&text);
     add_option(delivery, "header", "Content-Type: application/json");
     return request(delivery);
 }
@@ -162,7 +159,7 @@ static void write_mail(struct delivery *delivery, const char *from, const char *
 {
     const struct letter *letter = delivery->letter;
     const time_t now = (time_t)(clock_wall_ms() / 1000);
-    struct buffer mail = {0};
+    CLEANUP(buffer_deinit) struct buffer mail = {0};
     struct tm parts;
     char date[64];
     uint8_t id[12];
@@ -180,7 +177,6 @@ static void write_mail(struct delivery *delivery, const char *from, const char *
             buffer_add_text(&delivery->body, newline);
         else
             buffer_add_u8(&delivery->body, mail.data[i]);
-    buffer_deinit(&mail);
 }
 
 static bool mail_by_server(struct delivery *delivery)

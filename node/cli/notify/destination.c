@@ -129,14 +129,13 @@ static const char *read_kept(const char *text, struct destination *destination)
 
 int destination_resolve(struct destination *destination)
 {
-    struct buffer text = {0};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     if (!destination->is_in_file)
         return COMMAND_DONE;
     int outcome = file_load(destination->place, DESTINATION_ROOM, &text);
     buffer_add_u8(&text, 0);
     text.data[strcspn((char *)text.data, "\r\n")] = 0;
     const char *fault = outcome ? strerror(-outcome) : read_kept((char *)text.data, destination);
-    buffer_deinit(&text);
     return fault ? print_failure("%s: %s", destination->place, fault) : COMMAND_DONE;
 }
 

@@ -41,7 +41,7 @@ static const char *checked_name(const char *node)
 
 static void add_harmless(struct letter *letter, struct bytes line)
 {
-    struct buffer safe = {0};
+    CLEANUP(buffer_deinit) struct buffer safe = {0};
     terminal_escape(line, TERMINAL_MANY_LINES, &safe);
     size_t size = MIN_OF(safe.size, (size_t)LETTER_LINE_SIZE);
     while (size < safe.size && (safe.data[size] & 0xc0) == 0x80)
@@ -49,7 +49,6 @@ static void add_harmless(struct letter *letter, struct bytes line)
     for (size_t i = 0; i < size; i++)
         buffer_add_u8(&letter->text, safe.data[i] == '\n' ? ' ' : safe.data[i]);
     buffer_add_text(&letter->text, size < safe.size ? "...\n" : "\n");
-    buffer_deinit(&safe);
 }
 
 PRINTF_LIKE(2, 3) static void add_line(struct letter *letter, const char *format, ...)
@@ -70,7 +69,7 @@ void letter_find_tail(struct client *client, const struct run_id *run, size_t li
 {
     const struct print_text id = print_hex(run, sizeof *run);
     struct control_reply reply;
-    struct buffer tail = {0};
+    CLEANUP(buffer_deinit) struct buffer tail = {0};
     client_send(client, &(struct control_request){.kind = CONTROL_LOGS, .run = id.text});
     while (client_next(client, CONTROL_REPLY_LOG, &reply)) {
         if (reply.is.log.stream)
@@ -85,13 +84,12 @@ void letter_find_tail(struct client *client, const struct run_id *run, size_t li
         start--;
     if (tail.size)
         buffer_add(out, tail.data + start, tail.size - start);
-    buffer_deinit(&tail);
 }
 
 // Each line is marked, so that none passes for ours. Of a progress bar a screen would show the last state.
 static void add_tail(struct client *client, const struct run_id *run, struct letter *letter)
 {
-    struct buffer tail = {0};
+    CLEANUP(buffer_deinit) struct buffer tail = {0};
     letter_find_tail(client, run, LETTER_LINE_COUNT, &tail);
     if (tail.size)
         buffer_add_u8(&letter->text, '\n');
@@ -105,7 +103,6 @@ static void add_tail(struct client *client, const struct run_id *run, struct let
         add_harmless(letter,
                      back ? bytes_of(back + 1, size - (size_t)(back + 1 - start)) : bytes_of(start, size));
     }
-    buffer_deinit(&tail);
 }
 
 // --- jobs ---
@@ -208,7 +205,7 @@ static struct print_text describe_end(const struct news *news, const struct find
 static void add_facts(const struct news *news, const struct findings *found, struct letter *letter)
 {
     const struct control_run *bad = &found->bad, *row = find_culprit(found);
-    struct buffer line = {0};
+    CLEANUP(buffer_deinit) struct buffer line = {0};
     buffer_add_format(&line, "%s %s", hash_is_zero(&bad->cause) ? "due" : "begun",
                       time_text(bad->status ? bad->due_ms : news->bad_ms).text);
     if (bad->count > 1)
@@ -221,7 +218,6 @@ static void add_facts(const struct news *news, const struct findings *found, str
         buffer_add_format(&line, ", %s%llu times in a row", found->is_row_whole ? "" : "at least ",
                           (unsigned long long)found->in_a_row);
     add_harmless(letter, buffer_view(&line));
-    buffer_deinit(&line);
     const char *reason = news->status == LEDGER_BLOCKED && found->problem[0] ? found->problem
                          : row->status                                       ? row->reason
                                                                              : "";

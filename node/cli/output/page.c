@@ -25,7 +25,7 @@ static void add(struct page *page, const char *text, enum terminal_colour colour
     width = MIN_OF(width, page->width - page->column);
     if (!width || !text[0])
         return;
-    char *shown = terminal_escape_text(text);
+    AUTO_FREE char *shown = terminal_escape_text(text);
     if (terminal_width(shown) > width)
         cut(shown, width);
     for (; page->blank_count; page->blank_count--)
@@ -34,7 +34,6 @@ static void add(struct page *page, const char *text, enum terminal_colour colour
     buffer_add_text(&page->text, shown);
     buffer_add_text(&page->text, terminal_reset(page->has_colour ? colour : TERMINAL_PLAIN));
     page->column += terminal_width(shown);
-    free(shown);
 }
 
 void page_add(struct page *page, const char *text, enum terminal_colour colour)

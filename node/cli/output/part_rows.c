@@ -54,13 +54,12 @@ static void add_row(struct grid *grid, const struct control_run *row)
 void part_rows_print(const struct part_rows *parts)
 {
     static const char *const HEADINGS[] = {"PART", "OUTCOME", "NODE", "ATTEMPT", "TOOK", "RUN", "REASON"};
-    struct grid grid;
+    CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     for (size_t i = 0; i < parts->count; i++)
         add_row(&grid, &parts->rows[i]);
     if (parts->count)
         grid_print(&grid, stdout);
-    grid_deinit(&grid);
 }
 
 json_t *part_rows_document(const struct part_rows *parts)

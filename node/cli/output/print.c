@@ -8,17 +8,15 @@
 
 static void PRINTF_LIKE(3, 0) write_line(FILE *out, const char *prefix, const char *format, va_list values)
 {
-    char *text = NULL;
+    AUTO_FREE char *text = NULL;
     int size = vasprintf(&text, format, values);
     if (size < 0)
         abort();
-    struct buffer harmless = {0};
+    CLEANUP(buffer_deinit) struct buffer harmless = {0};
     terminal_escape(bytes_of(text, (size_t)size), TERMINAL_ONE_LINE, &harmless);
     if (out == stderr)
         fflush(stdout); // what was printed before is read before
     fprintf(out, "%s%.*s\n", prefix, (int)harmless.size, harmless.data ? (const char *)harmless.data : "");
-    buffer_deinit(&harmless);
-    free(text);
 }
 
 #define WRITE_LINE(out, prefix, format)                                                                      \
@@ -59,11 +57,10 @@ void print_line(const char *format, ...)
 
 void print_lines(struct bytes text)
 {
-    struct buffer harmless = {0};
+    CLEANUP(buffer_deinit) struct buffer harmless = {0};
     terminal_escape(text, TERMINAL_MANY_LINES, &harmless);
     if (harmless.size)
         fwrite(harmless.data, 1, harmless.size, stdout);
-    buffer_deinit(&harmless);
 }
 
 struct print_text print_format(const char *format, ...)

@@ -205,7 +205,7 @@ static void draw_bar(const struct timeline *timeline, const struct layout *layou
                      const struct timeline_row *row, struct page *page)
 {
     uint8_t *cells = base_alloc(layout->bar_width, 1); // the kind and one; 0: nothing
-    char *marks = base_alloc(layout->bar_width + 1, 1);
+    AUTO_FREE char *marks = base_alloc(layout->bar_width + 1, 1);
     for (size_t i = 0; i < row->span_count; i++) {
         const struct timeline_span *span = &timeline->spans[row->span_index + i];
         size_t last = column_of(timeline, layout, span->until_ms);
@@ -222,7 +222,6 @@ static void draw_bar(const struct timeline *timeline, const struct layout *layou
             page_skip(page, count);
     }
     page_end_line(page);
-    free(marks);
     free(cells);
 }
 

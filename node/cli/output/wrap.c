@@ -26,7 +26,7 @@ static size_t line_size(const char *text, size_t room, bool *is_quoted)
 void wrap_print(const char *text, struct wrap wrap, FILE *out)
 {
     const size_t room_min = 8; // so that each line takes something
-    char *harmless = terminal_escape_text(text);
+    AUTO_FREE char *harmless = terminal_escape_text(text);
     bool is_quoted = false;
     for (const char *rest = harmless; *rest; wrap.column = wrap.indent) {
         size_t size = line_size(rest, MAX_OF(wrap.width, wrap.column + room_min) - wrap.column, &is_quoted);
@@ -35,7 +35,6 @@ void wrap_print(const char *text, struct wrap wrap, FILE *out)
         if (*rest)
             fprintf(out, "\n%*s", (int)wrap.indent, "");
     }
-    free(harmless);
 }
 
 void wrap_line(const char *head, const char *text, size_t indent)
