@@ -94,9 +94,14 @@ def cgroup_mount():
 
 
 def printed(beginning):
-    """The line of the README."""
-    with open(f"{fleet.ROOT}/README.md", encoding="utf-8") as file:
-        return next(re.sub(" +# .*", "", line.strip()) for line in file if line.startswith(beginning))
+    """Returns the first command in the documentation that starts with `beginning`, without its comment."""
+    guides = ("install", "jobs", "fleets", "alerts", "migrating", "troubleshooting")
+    for path in ("README.md", *(f"docs/{guide}.md" for guide in guides)):
+        with open(f"{fleet.ROOT}/{path}", encoding="utf-8") as file:
+            for line in file:
+                if line.startswith(beginning):
+                    return re.sub(" +# .*", "", line.strip())
+    raise AssertionError(f"no documented command starts with: {beginning}")
 
 
 class Booted:

@@ -1,4 +1,4 @@
-# test_keys.py - what SECURITY.md says to type when a key, a token or a machine is lost, typed as it stands there.
+# test_keys.py - what docs/security.md says to type when a key, a token or a machine is lost, typed as it stands there.
 import os
 import re
 import stat
@@ -12,10 +12,10 @@ HELLO = ["--every", "1s", *fleet.USER, "--", "true"]
 
 
 def procedures():
-    """The commands below each `###` of SECURITY.md."""
-    with open(os.path.join(fleet.ROOT, "SECURITY.md"), encoding="utf-8") as file:
+    """The commands below each `###` of docs/security.md."""
+    with open(os.path.join(fleet.ROOT, "docs", "security.md"), encoding="utf-8") as file:
         sections = file.read().split("\n### ")[1:]
-    return {section.split("\n")[0]: [line.split("  #")[0].strip() for block in re.findall(r"```\n(.*?)```", section, re.S)
+    return {section.split("\n")[0]: [line.split("  #")[0].strip() for block in re.findall(r"```sh\n(.*?)```", section, re.S)
                                      for line in block.splitlines()] for section in sections}
 
 
@@ -57,7 +57,7 @@ class Procedures(story.Story):
 
     def test_a_new_operator_comes_and_goes(self):
         bobs = self.fleet.path("bobs-keys")
-        request, grant = procedures()["Somebody new may sign"]
+        request, grant = procedures()["Add an operator"]
         self.type(request, bobs)
         self.type(grant)
         key = os.path.join(bobs, "operator.key")
@@ -88,7 +88,7 @@ class Procedures(story.Story):
     def test_a_leaked_token_lets_nobody_in(self):
         token = self.one.run("invite", "--label", "site=berlin").stdout
         self.assertEqual([row["labels"] for row in self.one.ask("invite", "--list")], ["site=berlin"])
-        for command in procedures()["A token leaked"][:2]:
+        for command in procedures()["An invite token leaked"][:2]:
             self.type(command)
         self.assertEqual(self.one.ask("invite", "--list"), [])
         answer = self.fleet.node("two").run("join", "-", "--name", "two", stdin=token, status=fleet.FAILED)
@@ -100,7 +100,7 @@ class Procedures(story.Story):
         fleet.wait_until(lambda: trio.alive_count(self.one) == 2, 30, "both see each other")
         token = thief.run("invite").stdout
         fleet.wait_until(lambda: self.one.ask("invite", "--list"), 30, "the invite is known")
-        self.walk("A machine was stolen")
+        self.walk("A node was stolen")
         self.assertEqual(self.one.ask("invite", "--list"), [])
         self.assertNotIn("alive", [row["state"] for row in self.one.ask("members")["items"] if row["name"] == "gw-1"])
         self.fleet.node("two").run("join", "-", "--name", "two", stdin=token, status=None)
@@ -111,7 +111,7 @@ class Procedures(story.Story):
         self.one.add("pinned", "--every", "1s", "--node", "gw-1", "--", "true")
         self.wait_outcome("pinned", "ok")
         old.kill()
-        invite, join = procedures()["A machine died"]
+        invite, join = procedures()["A node died"]
         self.type(invite)
         new = self.fleet.node("new")
         new.run(*join.split()[1:-1], os.path.join(self.folder, "token"))

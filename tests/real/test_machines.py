@@ -72,7 +72,7 @@ class Machines(story.Story):
         clone.start()
         copy = fleet.wait_until(lambda: next((node for node in (two, clone) if "this is a clone" in self.problems(node)), None),
                                 60, "one of the two is told")
-        invite, join = test_keys.procedures()["A disk was copied"]
+        invite, join = test_keys.procedures()["A disk was cloned"]
         self.assertEqual((invite, join), ("katydid invite > token", "katydid join token --anew"))
         answer = copy.run("join", "-", "--anew", stdin=one.run("invite").stdout)
         self.assertNotIn("expel", answer.stderr)

@@ -1,4 +1,4 @@
-# test_metrics.py - /metrics as real Prometheus takes it, with the rules, the dashboard and the README of this tree.
+# test_metrics.py - /metrics as real Prometheus takes it, with the rules, the dashboard and docs/alerts.md.
 import json
 import os
 import re
@@ -74,9 +74,9 @@ class Prometheus:
 
 
 class Metrics(story.Story):
-    def type_readme(self, node, http):
+    def follow_guide(self, node, http):
         """In a folder of its own, which is returned."""
-        lines = re.search(r"\n## Prometheus\n.*?```\n(.*?)```", read(fleet.ROOT, "README.md"), re.S)[1]
+        lines = re.search(r"\n## Prometheus\n.*?```sh\n(.*?)```", read(fleet.ROOT, "docs/alerts.md"), re.S)[1]
         os.symlink(f"{fleet.ROOT}/tools", self.fleet.path("tools"))
         script = f'katydid() {{ {" ".join(node.command())} "$@"; }}\n' + lines.replace("127.0.0.1:5280", http.address)
         typed = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", script], cwd=self.fleet.folder, env=self.fleet.environment,
@@ -107,7 +107,7 @@ class Metrics(story.Story):
         one.add("lab/broken", "--every", "30d", "--node", "one", "--", "false")
         one.run("run", "nightly", "--wait")
         one.run("run", "lab/broken", "--wait", status=fleet.FAILED)
-        prometheus = Prometheus(self.type_readme(one, first), first, second)
+        prometheus = Prometheus(self.follow_guide(one, first), first, second)
         self.addCleanup(prometheus.close)
 
         success = "katydid_job_last_success_timestamp_seconds"
