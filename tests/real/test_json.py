@@ -98,6 +98,8 @@ class OneSchema(story.Story):
 
     def assert_described(self, value, schema):
         """The OpenAPI document declares every key, with the right type."""
+        if schema is True:  # JSON Schema for "any value": the arguments of a reason
+            return
         schema = self.schemas[schema["$ref"].split("/")[-1]] if "$ref" in schema else schema
         types = schema["type"] if isinstance(schema["type"], list) else [schema["type"]]
         self.assertIn(JSON_TYPES[type(value)], types + ["integer"] * ("number" in types), value)

@@ -179,7 +179,7 @@ class Restart(story.Story):
             listener.listen()
             for offer, why in (("998 999 1 9.0  katydid agent", "too far apart"),
                                ("1 999 999 9.0 more  katydid agent", "cannot read"),
-                               ("1 999 1 9.0 more  katydid agent --warp", "does not take it")):
+                               ("1 999 5 9.0 more  katydid agent --warp", "does not take it")):
                 asking = subprocess.Popen(self.one.command("restart"), stderr=subprocess.PIPE, text=True,
                                           env=self.fleet.environment)
                 with listener.accept()[0] as call:

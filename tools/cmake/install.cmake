@@ -28,7 +28,8 @@ install(DIRECTORY "${made}/man1" TYPE MAN)
 install(FILES "${made}/bash" DESTINATION "${CMAKE_INSTALL_DATADIR}/bash-completion/completions" RENAME katydid)
 install(FILES "${made}/zsh" DESTINATION "${CMAKE_INSTALL_DATADIR}/zsh/site-functions" RENAME _katydid)
 install(FILES "${made}/fish" DESTINATION "${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d" RENAME katydid.fish)
-install(FILES README.md docs/http-api.md SECURITY.md TYPE DOC)
+install(FILES README.md CHANGELOG.md SECURITY.md TYPE DOC)
+install(DIRECTORY docs TYPE DOC PATTERN models EXCLUDE)
 install(DIRECTORY tools/prometheus TYPE DOC)
 # The unit names the program by its whole path, which is known no sooner than `--prefix` is.
 install(CODE "

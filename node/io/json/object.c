@@ -127,6 +127,9 @@ static json_t *clauses_value(const char *packed)
     return clauses ? clauses : json_array();
 }
 
+// The keys of a clause other than "code" depend on that code.
+#define CLAUSE "{\"type\":\"object\",\"required\":[\"code\"],\"additionalProperties\":true}"
+
 void object_reason(struct object out, const char *key, const char *packed)
 {
     char code_key[32], clauses_key[32];
@@ -134,7 +137,7 @@ void object_reason(struct object out, const char *key, const char *packed)
     snprintf(clauses_key, sizeof clauses_key, "%s_clauses", key);
     PUT(out, key, NULLABLE("string"), english_value(&packed));
     PUT(out, code_key, NULLABLE("string"), document_text_or_null(reason_name(packed).text));
-    PUT(out, clauses_key, ARRAY_OF("{\"type\":\"object\"}"), clauses_value(packed));
+    PUT(out, clauses_key, ARRAY_OF(CLAUSE), clauses_value(packed));
 }
 
 static json_t *job_value(const void *item)
